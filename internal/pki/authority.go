@@ -25,6 +25,13 @@ const (
 	backdate = time.Hour
 )
 
+var (
+	// alwaysValid is the start of a certificate that must work whatever the clock showed at its issue.
+	alwaysValid = time.Unix(1, 0)
+	// earliestCA is before this program was written. A clock that shows less does not shorten a CA's life.
+	earliestCA = time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
+)
+
 // Authority is a cluster's built-in CA, with its secrets. It is immutable.
 //
 // A rotation has two steps, and each raises Generation. Rotate makes a new CA and has the old one
@@ -57,8 +64,11 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 }
 
 func caTemplate(subject pkix.Name, now time.Time) *x509.Certificate {
+	if now.Before(earliestCA) {
+		now = earliestCA
+	}
 	return &x509.Certificate{
-		Subject: subject, NotBefore: now.Add(-backdate), NotAfter: now.Add(caLifetime),
+		Subject: subject, NotBefore: alwaysValid, NotAfter: now.Add(caLifetime),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 }
@@ -139,6 +149,8 @@ type Subject struct {
 	Hosts    []string // names and addresses at which a node or a gateway is reached
 	Etcd     bool     // a client is admitted to the embedded etcd, as every node is
 	Lifetime time.Duration
+	// NoStart makes the certificate valid at any time before its expiry.
+	NoStart bool
 }
 
 // NewRequest makes a key, and a request to sign it. Both are PEM.
@@ -167,6 +179,9 @@ func (a *Authority) Issue(request string, s Subject, now time.Time) (string, err
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: s.Name}, NotBefore: now.Add(-backdate), NotAfter: now.Add(s.Lifetime),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	if s.NoStart {
+		template.NotBefore = alwaysValid
 	}
 	if s.Role != auth.Client {
 		a.addServer(template, s)

@@ -29,6 +29,7 @@ type Gateway struct {
 	// Of the certificate in Dir.
 	clusterID  string
 	generation int64
+	validFrom  time.Time
 	renewAt    time.Time
 }
 
@@ -55,7 +56,7 @@ func (g *Gateway) renew(ctx context.Context) error {
 			err = errors.Join(err, fmt.Errorf("%s: %w", a.Addr, cmp.Or(a.Err, errors.New("it has not joined a cluster yet"))))
 		}
 		return err
-	case member.ClusterID == g.clusterID && member.Generation <= g.generation && time.Now().Before(g.renewAt):
+	case member.ClusterID == g.clusterID && member.Generation <= g.generation && time.Now().Before(g.renewAt) && !time.Now().Before(g.validFrom):
 		return nil
 	}
 	key, request, err := pki.NewRequest()
@@ -71,9 +72,13 @@ func (g *Gateway) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := issued.CheckDates(); err != nil {
+		return fmt.Errorf("%s: %w", member.Addr, err)
+	}
 	if err := g.Dir.Install(key, issued); err != nil {
 		return err
 	}
 	g.clusterID, g.generation, g.renewAt = member.ClusterID, pki.GenerationOf(chain[0]), chain[0].NotAfter.Add(-gatewayLifetime/2)
+	g.validFrom = chain[0].NotBefore
 	return nil
 }

@@ -125,7 +125,8 @@ func (s *Service) refreshClientDir(m *tlsnet.Material) error {
 		return nil
 	}
 	if text, err := os.ReadFile(name); err == nil { // it is renewed with the node's
-		if chain, err := pki.ParseCertificates(text); err == nil && !chain[0].NotBefore.Before(m.Leaf.NotBefore) && chain[0].Issuer.CommonName == m.Leaf.Issuer.CommonName {
+		if chain, err := pki.ParseCertificates(text); err == nil && !chain[0].NotAfter.Before(m.Leaf.NotAfter) && chain[0].NotBefore.Before(time.Now()) &&
+			chain[0].Issuer.CommonName == m.Leaf.Issuer.CommonName {
 			return nil
 		}
 	}
@@ -133,7 +134,8 @@ func (s *Service) refreshClientDir(m *tlsnet.Material) error {
 	if err != nil {
 		return err
 	}
-	chain, err := own.Issue(request, pki.Subject{Identity: pki.Identity{Name: "etcdctl"}, Etcd: true, Lifetime: nodeLifetime}, time.Now())
+	life := max(nodeLifetime, time.Until(m.Leaf.NotAfter))
+	chain, err := own.Issue(request, pki.Subject{Identity: pki.Identity{Name: "etcdctl"}, Etcd: true, Lifetime: life, NoStart: true}, time.Now())
 	if err != nil {
 		return err
 	}

@@ -121,8 +121,21 @@ func (d Dir) Install(key string, issued Issued) error {
 	return pki.WriteFile(d.KeyPair(), []byte(issued.Chain+key))
 }
 
+// CheckDates refuses a certificate that is not valid now. It must not replace one that works.
+func (i Issued) CheckDates() error {
+	chain, err := pki.ParseCertificates([]byte(i.Chain))
+	if err != nil {
+		return err
+	}
+	if now, leaf := time.Now(), chain[0]; now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
+		return fmt.Errorf("the new certificate is valid only from %s to %s: check the clocks of this machine and of the nodes",
+			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
+	}
+	return nil
+}
+
 func nodeSubject(node int32, hosts []string) pki.Subject {
-	s := pki.Subject{Identity: pki.NodeIdentity(node), Hosts: hosts, Lifetime: nodeLifetime}
+	s := pki.Subject{Identity: pki.NodeIdentity(node), Hosts: hosts, Lifetime: nodeLifetime, NoStart: node != 0}
 	if node == 0 {
 		s.Lifetime = provisionalLifetime
 	}
@@ -135,7 +148,11 @@ func (d Dir) IssueLocally(a *pki.Authority, node int32, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	chain, err := a.Issue(request, nodeSubject(node, hosts), time.Now())
+	now := time.Now()
+	if old, err := pki.ReadFile(d.KeyPair()).Chain(); err == nil && old[0].NotBefore.After(now) {
+		now = old[0].NotBefore // the clock may be the one that is wrong
+	}
+	chain, err := a.Issue(request, nodeSubject(node, hosts), now)
 	if err != nil {
 		return err
 	}
@@ -277,9 +294,13 @@ func (c *Credentials) NodeID() int32 {
 	return id
 }
 
-// outdated reports whether the certificate lacks the node's id or an address, or is past half its life.
+// outdated reports whether the certificate lacks the node's id or an address, is not valid yet, or is
+// past half its life and can be extended.
 func (c *Credentials) outdated(node int32) bool {
-	leaf := c.Keyring.Material().Leaf
-	return c.NodeID() == 0 && node != 0 || time.Until(leaf.NotAfter) < leaf.NotAfter.Sub(leaf.NotBefore)/2 ||
+	m := c.Keyring.Material()
+	leaf, life := m.Leaf, min(m.Leaf.NotAfter.Sub(m.Leaf.NotBefore), nodeLifetime)
+	aged := time.Until(leaf.NotAfter) < life/2 && leaf.NotAfter.Before(m.CAs[0].NotAfter)
+	early := time.Now().Before(leaf.NotBefore) && time.Now().After(m.CAs[0].NotBefore)
+	return c.NodeID() == 0 && node != 0 || aged || early ||
 		slices.ContainsFunc(c.Hosts, func(host string) bool { return leaf.VerifyHostname(host) != nil })
 }

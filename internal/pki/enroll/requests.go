@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pki"
 )
 
@@ -78,7 +79,11 @@ func (s *Service) Enroll(ctx context.Context, e Enrollment) (Issued, error) {
 				return Issued{}, refuse(http.StatusForbidden, "%v: raftsman security join-token makes a new one", err)
 			}
 		}
-		issued, err := issue(a, e.Request, nodeSubject(e.Node, e.Hosts))
+		subject := nodeSubject(e.Node, e.Hosts)
+		if max(v.Level.Level, v.Nodes[e.Node].Level) < featurelevel.Evidence {
+			subject.NoStart = false // an older node would find half of that life over, and renew every second
+		}
+		issued, err := issue(a, e.Request, subject)
 		if err == nil && e.Token == "" && itself && slices.Contains(recordOf(v).Holders, e.Node) {
 			issued.Authority = a
 		}
@@ -124,6 +129,7 @@ func (s *Service) Issue(ctx context.Context, r CertificateRequest) (Issued, erro
 	subject := pki.Subject{Identity: pki.Identity{Name: r.Name}, Etcd: r.Kind == KindEtcd, Lifetime: ttl}
 	if r.Kind == KindGateway {
 		subject.Role, subject.Hosts = auth.Gateway, r.Hosts
+		subject.NoStart = ttl >= nodeLifetime // the start tells when a short-lived one is due
 	}
 	switch err := auth.CheckUserName(r.Name); {
 	case r.Kind != KindClient && r.Kind != KindGateway && r.Kind != KindEtcd:

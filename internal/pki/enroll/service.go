@@ -306,6 +306,11 @@ func (s *Service) askHolder(ctx context.Context, path string, in, out any) error
 	for _, id := range ask {
 		if n, registered := v.Nodes[id]; registered && id != s.Self {
 			last = post(ctx, s.client, n.HTTP, path, in, out)
+			if issued, ok := out.(*Issued); ok && last == nil && path == PathEnroll {
+				if last = issued.CheckDates(); last != nil {
+					*issued = Issued{}
+				}
+			}
 			if refused, ok := errors.AsType[*Error](last); last == nil || ok && refused.Status != http.StatusServiceUnavailable {
 				return last
 			}

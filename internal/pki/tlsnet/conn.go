@@ -54,6 +54,14 @@ func PeerOf(nc net.Conn) (Peer, error) {
 	return c.peer, nil
 }
 
+// Raw returns the connection beneath a Conn, and any other as it is.
+func Raw(nc net.Conn) net.Conn {
+	if c, ok := nc.(*Conn); ok {
+		return c.raw
+	}
+	return nc
+}
+
 type connKey struct{}
 
 // WithConn is for http.Server.ConnContext.
