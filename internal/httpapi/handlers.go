@@ -83,7 +83,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	for _, path := range opts.APIPaths {
 		mux.mux.Handle(path, opts.API)
 	}
-	counted := m.count(guarded(opts, mux.mux))
+	counted := watchClient(m.count(guarded(opts, mux.mux)))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		markContact(w.Header(), opts.Contact)

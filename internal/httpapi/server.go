@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/net/netutil"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
@@ -49,7 +48,7 @@ type Options struct {
 	Enrollment *enroll.Service
 	// Seed is for the routes below /seed.
 	Seed Seed
-	// MaxConnections are served at a time; others wait to be accepted. Default: no limit.
+	// MaxConnections are served at a time. A further one replaces an idle or stalled one, or waits. Default: no limit.
 	MaxConnections int
 	// Ready says why the node does not serve, or nil. It must not block.
 	// Default: always ready.
@@ -130,7 +129,7 @@ func New(opts Options) (*Server, error) {
 		return nil, errors.New("gateway: Listener is not set")
 	}
 	if opts.MaxConnections > 0 {
-		opts.Listener = netutil.LimitListener(opts.Listener, opts.MaxConnections)
+		opts.Listener = limitConnections(opts.Listener, opts.MaxConnections)
 	}
 	opts.Listener = opts.Keyring.Listen(opts.Listener, tlsnet.Port{Plaintext: opts.Access.Anonymous, HTTP: true})
 	if opts.Admit == nil {
@@ -168,7 +167,7 @@ func New(opts Options) (*Server, error) {
 		done:     make(chan struct{}),
 		http: &http.Server{
 			Handler:           handler(opts, m),
-			ConnContext:       tlsnet.WithConn,
+			ConnContext:       withConn,
 			Protocols:         protocols,
 			ReadHeaderTimeout: headerTimeout,
 			ReadTimeout:       readTimeout,

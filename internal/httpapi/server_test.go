@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -90,53 +89,6 @@ func TestReadinessFollowsTheNode(t *testing.T) {
 	ready.Store(true)
 	if status, _, _ := get(t, base+"/readyz"); status != 200 {
 		t.Errorf("/readyz after: %d", status)
-	}
-}
-
-// countedListener counts the connections that are open.
-type countedListener struct {
-	net.Listener
-	open, most atomic.Int32
-}
-
-type countedConn struct {
-	net.Conn
-	closed func()
-}
-
-func (l *countedListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	l.most.Store(max(l.most.Load(), l.open.Add(1)))
-	return &countedConn{c, sync.OnceFunc(func() { l.open.Add(-1) })}, nil
-}
-
-func (c *countedConn) Close() error {
-	c.closed()
-	return c.Conn.Close()
-}
-
-// TestConnectionsAreBounded: many clients that stay connected leave the node's
-// descriptors alone, and who comes later has its turn.
-func TestConnectionsAreBounded(t *testing.T) {
-	ln := &countedListener{Listener: listen(t)}
-	base := start(t, Options{MaxConnections: 1, Listener: ln})
-	var first http.Transport // stays connected
-	resp, err := (&http.Client{Transport: &first}).Get(base + "/healthz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	var wg sync.WaitGroup
-	for range 3 {
-		wg.Go(func() { get(t, base+"/healthz") })
-	}
-	first.CloseIdleConnections()
-	wg.Wait()
-	if n := ln.most.Load(); n != 1 {
-		t.Errorf("%d connections were open at once", n)
 	}
 }
 

@@ -37,15 +37,13 @@ func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() strin
 			return
 		case <-time.After(startingGrace):
 		}
-		secured, places := keyring.Listen(ln, tlsnet.Port{Plaintext: true}), make(chan struct{}, maxStarting) // without HTTP/2
+		secured := keyring.Listen(limitConnections(ln, maxStarting), tlsnet.Port{Plaintext: true}) // without HTTP/2
 		for {
 			conn, err := secured.Accept()
 			if err != nil {
 				return
 			}
-			places <- struct{}{}
 			wg.Go(func() {
-				defer func() { <-places }()
 				defer conn.Close()
 				defer context.AfterFunc(answering, func() { conn.Close() })()
 				answerStarting(conn, reason())

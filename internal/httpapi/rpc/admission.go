@@ -85,7 +85,7 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 				f()
 			}
 		}()
-		bounded := *r.WithContext(context.WithValue(r.Context(), afterKey{}, &after))
+		bounded := *r.WithContext(context.WithValue(context.WithValue(r.Context(), admittedKey{}, p), afterKey{}, &after))
 		bounded.Body = http.MaxBytesReader(w, p, maxBody)
 		if strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // its body lasts as long as the stream
 			_ = p.rc.SetReadDeadline(time.Time{})
@@ -97,7 +97,10 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 	})
 }
 
-type afterKey struct{}
+type (
+	admittedKey struct{}
+	afterKey    struct{}
+)
 
 // afterAnswer has f called when the answer to ctx's request was written.
 func afterAnswer(ctx context.Context, f func()) {

@@ -200,7 +200,7 @@ func (r *reading) read(ctx context.Context, node int32, parts []int32) error {
 
 // readThere reads partitions from another node's gateway.
 func (r *reading) readThere(ctx context.Context, node int32, parts []int32) error {
-	held, limit := r.newShare(), forwardedBytes
+	held, limit := r.newShare(ctx), forwardedBytes
 	if !r.keeps {
 		defer held.release()
 	}
@@ -261,8 +261,9 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 }
 
 // newShare returns the memory of one of the reading's goroutines.
-func (r *reading) newShare() *share {
+func (r *reading) newShare(ctx context.Context) *share {
 	s := &share{of: r.g.memory}
+	s.request, _ = ctx.Value(admittedKey{}).(*admitted)
 	if r.keeps {
 		r.sharesMu.Lock()
 		defer r.sharesMu.Unlock()

@@ -23,7 +23,7 @@ const (
 func (r *reading) readHere(ctx context.Context, parts []int32) error {
 	c := r.g.asker.open(ctx)
 	defer c.close()
-	held := r.newShare()
+	held := r.newShare(ctx)
 	at, wait := r.positions(parts), time.Duration(0) // the first answer says where each begins
 	order := append([]int32(nil), parts...)
 	for {
