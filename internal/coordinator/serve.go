@@ -340,10 +340,13 @@ const maxStandstill = 5 * time.Second
 
 // tick reads the clock. A machine's time cannot go back, so a large step back ends the machine.
 func (t *term) tick() {
-	if now := t.c.opts.Now(); now.After(t.now) {
-		t.now = now
-	} else if t.now.Sub(now) > maxStandstill {
+	now := t.c.opts.Now()
+	// Some timers may have no monotonic reading, so the time of day counts too.
+	if max(t.now.Sub(now), t.now.Sub(now.Round(0))) > maxStandstill {
 		t.setBack = true
+	}
+	if now.After(t.now) {
+		t.now = now
 	}
 }
 

@@ -8,6 +8,7 @@ type Cleaner struct {
 	Horizon int64      // ms; the delete horizon for tombstones and markers that have none yet
 	Aborted AbortedSet // transactions whose records are removed
 	Settled int64      // offset below which earlier compactions have resolved all transactions
+	Restamp bool       // delete horizons after Horizon are replaced by it
 
 	// Reused from one batch to the next.
 	kept      []storedRecord
@@ -37,7 +38,7 @@ func (c *Cleaner) Clean(b Batch, keepOffsets bool, superseded func(offset int64,
 	}
 	var result Batch
 	err := b.withBody(func(p []byte) error {
-		horizon, hasHorizon := b.DeleteHorizon()
+		horizon, hasHorizon := c.horizonOf(b)
 		c.kept = c.kept[:0]
 		tombstones, base := false, b.BaseOffset()
 		err := b.eachRecord(p, func(r storedRecord) bool {
@@ -71,10 +72,16 @@ func (c *Cleaner) Clean(b Batch, keepOffsets bool, superseded func(offset int64,
 	return result, err
 }
 
+// horizonOf returns the batch's delete horizon, unless it needs a new one.
+func (c *Cleaner) horizonOf(b Batch) (ms int64, ok bool) {
+	ms, ok = b.DeleteHorizon()
+	return ms, ok && !(c.Restamp && ms > c.Horizon)
+}
+
 // cleanMarker removes a control batch once it lies below Settled and its delete horizon has expired.
 // Consumers that read the transaction before compaction need the marker until then.
 func (c *Cleaner) cleanMarker(b Batch, keepOffsets bool) (result Batch, err error) {
-	if horizon, hasHorizon := b.DeleteHorizon(); hasHorizon && horizon <= c.Now && b.BaseOffset() < c.Settled || b.NumRecords() == 0 {
+	if horizon, hasHorizon := c.horizonOf(b); hasHorizon && horizon <= c.Now && b.BaseOffset() < c.Settled || b.NumRecords() == 0 {
 		return c.drop(b, keepOffsets)
 	} else if hasHorizon {
 		return b, nil

@@ -37,7 +37,7 @@ type Options struct {
 	Logger  *slog.Logger
 	Metrics *Metrics
 	Budget  *budget.Budget
-	// Reached returns the time by which ids expire. Default: Now.
+	// Reached returns the time by which ids expire. None does while it is the Unix epoch. Default: Now.
 	Reached func() time.Time
 }
 

@@ -48,7 +48,11 @@ type world struct {
 	slow   time.Duration // of markers
 	c      *Coordinator
 	stop   context.CancelFunc
+
+	skew atomic.Int64 // of the cluster's time
 }
+
+func (w *world) now() time.Time { return time.Now().Add(time.Duration(w.skew.Load())) }
 
 var left, right = txn.Partition{Topic: "t", Index: 0}, txn.Partition{Topic: "t", Index: 1}
 
@@ -73,11 +77,11 @@ func (w *world) electLocked() {
 	var ctx context.Context
 	ctx, w.stop = context.WithCancel(w.Context())
 	w.c = New(Options{
-		Log: w, Term: w.term, Mark: w.mark, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Metrics: metrics, Budget: w.budget,
+		Log: w, Term: w.term, Mark: w.mark, Now: w.now, Logger: slog.New(slog.DiscardHandler), Metrics: metrics, Budget: w.budget,
 		Config: func() Config {
 			return Config{MaxTimeout: time.Hour, Expiration: cmp.Or(time.Duration(w.expiration.Load()), 24*time.Hour)}
 		},
-		Reached: func() time.Time { return time.Now().Add(-time.Duration(w.ahead.Load())) },
+		Reached: func() time.Time { return w.now().Add(-time.Duration(w.ahead.Load())) },
 		NewID:   func(context.Context) (int64, error) { return w.ids.Add(1), nil },
 	})
 	go w.c.Run(ctx)
@@ -338,6 +342,22 @@ func TestIDsExpireByTheReachedTime(t *testing.T) {
 		time.Sleep(25 * time.Hour)
 		if !w.state("id").Known() {
 			w.Error("the id expired after 23 hours")
+		}
+	})
+}
+
+func TestIDsFromTheFutureExpire(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.skew.Store(int64(5000 * time.Hour))
+		must(w.initAs("idle", txn.Nobody))
+		must(w.initAs("used", txn.Nobody))
+		w.skew.Store(0)
+		if time.Sleep(23 * time.Hour); !w.state("idle").Known() {
+			w.Error("the id expired after 23 hours")
+		}
+		must(w.initAs("used", txn.Nobody))
+		if time.Sleep(2 * time.Hour); w.state("idle").Known() || !w.state("used").Known() {
+			w.Errorf("after 25 hours: %+v and %+v", w.state("idle"), w.state("used"))
 		}
 	})
 }

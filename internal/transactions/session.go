@@ -36,6 +36,8 @@ type entry struct {
 	timeout   *time.Timer   // while it is ongoing
 	// connection is the newest on which the ongoing transaction was extended.
 	connection int64
+	// futureSince is when State was first seen to be dated in the future, or zero.
+	futureSince time.Time
 }
 
 // write is a batch on its way into the log.
@@ -87,6 +89,7 @@ func (s *session) store(id string, e *entry, next txn.State) {
 		s.commits.Add(1)
 	}
 	s.count(id, e.State, next)
+	e.futureSince = time.Time{}
 	var b record.Builder
 	b.Add(next.Updated, txn.Key(id), next.Value())
 	s.ids[id], e.State, e.written = e, next, s.append(b.Batch())
@@ -204,6 +207,19 @@ func (s *session) expire() {
 	}
 }
 
+// age returns for how long the id has been unused at least. One that is dated in the future ages by the
+// monotonic clock from the first call, which is safe even if the present time is the wrong one.
+func (e *entry) age(reached, now time.Time) time.Duration {
+	updated := time.UnixMilli(e.Updated)
+	if e.futureSince.IsZero() && updated.After(now) {
+		e.futureSince = time.Now()
+	}
+	if e.futureSince.IsZero() || reached.UnixMilli() == 0 {
+		return reached.Sub(updated)
+	}
+	return max(reached.Sub(updated), time.Since(e.futureSince))
+}
+
 // expireSome returns nil if no id has expired.
 func (s *session) expireSome() *write {
 	s.mu.Lock()
@@ -219,7 +235,7 @@ func (s *session) expireSome() *write {
 	var tombstones record.Builder
 	size := 0
 	for id, e := range s.ids {
-		if e.Active() || reached.Sub(time.UnixMilli(e.Updated)) < expiration {
+		if e.Active() || e.age(reached, now) < expiration {
 			continue
 		}
 		s.count(id, e.State, txn.Unknown)

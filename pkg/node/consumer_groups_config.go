@@ -16,6 +16,7 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
 	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
 	c.Reached = n.expiryTime("offsets.retention.minutes")
+	c.Monotonic = time.Now
 	return c
 }
 

@@ -73,7 +73,26 @@ func AddToDenyFile(name string, principals []string) error {
 // bannedSinceLogin ends a login that made no request while its principal was in the deny file.
 func (g *Gate) bannedSinceLogin(c *auth.Caller) bool {
 	at, found := g.deniedAt.Load(c.Principal)
-	return found && c.Since != 0 && c.Since < at.(int64)
+	return found && c.Since != 0 && at.(ban).follows(c.Since, g.opts.Now())
+}
+
+// A ban is the moment at which a principal was added to the deny file.
+type ban struct {
+	stamp int64     // Unix ms
+	seen  time.Time // for its monotonic reading
+}
+
+// clockSlack is how far the clocks of two nodes may differ without counting as wrong.
+const clockSlack = 5 * time.Second
+
+// follows reports whether the ban came after a login at a time in Unix ms. If the clock was set back
+// since the ban, later logins have earlier times too.
+func (b ban) follows(login int64, now time.Time) bool {
+	corrected := now.Add(-time.Since(b.seen)).UnixMilli()
+	if b.stamp-corrected > clockSlack.Milliseconds() && corrected <= login && login <= now.Add(clockSlack).UnixMilli() {
+		return false
+	}
+	return login < b.stamp
 }
 
 // Run follows the deny file until ctx ends.
@@ -110,7 +129,7 @@ func (g *Gate) readDenyFile() error {
 	for _, principal := range principals {
 		if _, found := slices.BinarySearch(old, principal); !found {
 			added = append(added, principal)
-			g.deniedAt.Store(principal, g.opts.Now().UnixMilli())
+			g.deniedAt.Store(principal, ban{g.opts.Now().UnixMilli(), time.Now()})
 		}
 	}
 	if g.opts.OnDeny != nil {

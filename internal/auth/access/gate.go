@@ -61,7 +61,7 @@ type Gate struct {
 	opts       Options
 	reportOnly atomic.Bool
 	denied     atomic.Pointer[[]string] // from DenyFile, sorted
-	deniedAt   sync.Map                 // when each principal was last added to DenyFile, in Unix milliseconds
+	deniedAt   sync.Map                 // the last ban of each principal
 	passwords  passwords
 	logins     *prometheus.CounterVec
 	denials    *prometheus.CounterVec

@@ -83,3 +83,19 @@ func TestEtcdGuardFollowsTheDenyFile(t *testing.T) {
 		}
 	})
 }
+
+func TestBanFromTheFutureAllowsNewLogins(t *testing.T) {
+	r := newRig(t, Options{})
+	before, right := r.user("alice"), r.clock.Add(time.Hour)
+	r.clock = r.clock.AddDate(0, 0, 200)
+	during := r.user("alice")
+	r.clock = r.clock.Add(time.Second)
+	r.ban("alice")
+	r.ban("")
+	r.clock = right
+	fails[*LoginError](t, r.Check(before), "log in again")
+	fails[*LoginError](t, r.Check(during), "log in again")
+	if err := r.Check(r.user("alice")); err != nil {
+		t.Error(err)
+	}
+}

@@ -86,7 +86,7 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 	}
 	if why := o.unsafe(g, want); why != "" && !op.Force {
 		// A new leader takes some seconds to find out who is in sync.
-		soon := o.lives(g.voters()) == len(g.voters()) && o.facts.clusterNow().Sub(*op.Created) < syncPatience
+		soon := o.lives(g.voters()) == len(g.voters()) && o.facts.clusterNow().Sub(*op.Created).Abs() < syncPatience
 		if op.Patient || soon {
 			o.wait(op, why)
 			return
@@ -216,7 +216,7 @@ func (o *operator) beginTransfer(op *cluster.Op, g *raftGroup) {
 		return
 	case slices.Contains(g.status.Lagging, n.id):
 		why := fmt.Sprintf("the replica on node %d is not in sync", n.id)
-		if o.facts.clusterNow().Sub(*op.Created) < syncPatience {
+		if o.facts.clusterNow().Sub(*op.Created).Abs() < syncPatience {
 			o.wait(op, why)
 		} else {
 			o.end(op, cluster.OpRefused, why)

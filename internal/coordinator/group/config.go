@@ -53,8 +53,11 @@ type Config struct {
 	// Required; the machine's one source of randomness.
 	NewMemberID func(clientID string) string
 
-	// Reached returns a time that the cluster has reached. No offset expires by a later one. It may be nil.
+	// Reached returns a time that the cluster has reached. No offset expires by a later one, or while it
+	// is the Unix epoch. It may be nil.
 	Reached func() time.Time
+	// Monotonic is a clock that never jumps, by which offsets from the future age. It may be nil.
+	Monotonic func() time.Time
 
 	// Followed says whether a topic is mirrored, and when its offsets last arrived from the source.
 	// Default: no topic is mirrored.

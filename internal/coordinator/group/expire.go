@@ -46,6 +46,8 @@ func (m *Machine) buryUnused(g *group) {
 
 // expired lists the offsets whose time has passed, by topic and partition.
 func (m *Machine) expired(g *group) []place {
+	sighted := g.future
+	g.future = nil
 	since := func(o *offset) int64 { return o.at }
 	switch {
 	case g.kind == "":
@@ -69,7 +71,8 @@ func (m *Machine) expired(g *group) []place {
 			o := g.offsets[t.Topic][partition]
 			switch {
 			case o.pending > 0 || len(o.undecided) > 0:
-			case o.expires >= 0 && now >= o.expires,
+			case m.sight(g, sighted, place{t.Topic, partition}, o, since(o)) && now > 0,
+				o.expires >= 0 && now >= o.expires,
 				o.expires < 0 && retention >= 0 && now-since(o) >= int64(retention/time.Millisecond):
 				gone = append(gone, place{t.Topic, partition})
 			}

@@ -74,7 +74,7 @@ func (f *Follower) checkShareGroups(ctx context.Context, client *kgo.Client, r *
 
 // configuredGroups lists none if the source refuses. It then pauses, to keep denials out of the source's log.
 func (f *Follower) configuredGroups(ctx context.Context, client *kgo.Client) ([]string, error) {
-	if f.now().Before(f.listAfter) {
+	if left := f.listAfter.Sub(f.now()); left > 0 && left <= refusalPause { // more: the clock was set back
 		return nil, nil
 	}
 	names, err := clientutil.ConfiguredGroups(ctx, client)

@@ -44,6 +44,7 @@ func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error)
 	if p.state.mirror.open() && spec.flags&notWhileMirrored != 0 {
 		return &outcome{err: ErrMirrored}, nil
 	}
+	p.steady.newest = max(p.steady.newest, c.time)
 	e := entry{command: c, data: data, term: l.Term}
 	if !l.AppendedAt.IsZero() {
 		e.logged = l.AppendedAt.UnixNano()
@@ -103,7 +104,11 @@ func (p *Partition) applyCompact(e entry) (*outcome, error) {
 	next := Compaction{
 		Seq: all.seq, UpTo: min(max(e.arg[0], 0), p.next), Time: e.time, Horizon: after(e.time, e.arg[1]), SegmentBytes: p.state.segmentBytes,
 	}
-	if e.kind == kindGracedCompact {
+	p.state.compactTime = max(p.state.compactTime, e.time)
+	if next.Restamp = e.kind == kindRestampCompact; next.Restamp {
+		p.state.compactTime, p.state.graces = e.time, p.state.graces.endingBy(next.Horizon)
+	}
+	if e.kind != kindCompact {
 		next.Cutoff = p.state.graces.cutoff(e.time)
 		p.state.graces = p.state.graces.with(next)
 	}
@@ -116,6 +121,7 @@ func (p *Partition) applyCompact(e entry) (*outcome, error) {
 }
 
 func (p *Partition) applyCompacted(e entry) (*outcome, error) {
+	p.state.compactTime = max(p.state.compactTime, e.time)
 	p.state.graces = p.state.graces.confirmed(e.arg[0], after(e.time, e.arg[1]))
 	return &outcome{}, nil
 }

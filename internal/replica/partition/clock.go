@@ -41,7 +41,7 @@ func (c *Config) fileTime(modified time.Time) time.Time {
 // deletesByTime reports whether the item deletes what has expired at the time of its entry.
 func (it item) deletesByTime() bool {
 	k := kind(it.command[1])
-	return k == kindExpire || k == kindCompact || k == kindGracedCompact
+	return k == kindExpire || k == kindCompact || k == kindGracedCompact || k == kindRestampCompact
 }
 
 // entryTime returns the time of a shard's entry, in Unix ms. It is no later than a deletion was planned with.
@@ -86,5 +86,36 @@ func (p *Partition) dateSegments(segs []seglog.SegmentInfo, log *seglog.Log, s S
 	}
 	if len(known)+len(future) > 0 {
 		p.futureSegments.Store(new(future))
+	}
+}
+
+// dateUploads is dateSegments for the append times in a result of bothTiers. A run there shows its segments
+// one by one, so each is as old as the first sighting of any offset from its end on.
+func (p *Partition) dateUploads(segs []seglog.SegmentInfo, now time.Time) {
+	var known, future futureSegments
+	if last := p.futureUploads.Load(); last != nil {
+		known = *last
+	}
+	for i, seg := range segs {
+		last, seen, ok := seg.LastOffset, time.Time{}, false
+		for offset, at := range known {
+			if offset >= seg.LastOffset && (!ok || at.Before(seen) || at.Equal(seen) && offset > last) {
+				last, seen, ok = offset, at, true
+			}
+		}
+		if !ok && !inFuture(seg.MaxTimestamp, now) {
+			continue
+		}
+		if !ok {
+			seen = time.Now()
+		}
+		if future == nil {
+			future = make(futureSegments)
+		}
+		future[last] = seen
+		segs[i].MaxTimestamp = min(seg.MaxTimestamp, now.Add(-time.Since(seen)).UnixMilli())
+	}
+	if len(known)+len(future) > 0 {
+		p.futureUploads.Store(new(future))
 	}
 }

@@ -2,9 +2,13 @@ package partition
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // fixedTime is a ClusterTime in Unix ms, on a node whose clock was once behind.
@@ -73,4 +77,82 @@ func TestAppendTimesFromTheFutureExpire(t *testing.T) {
 	s.LogAppendTime = false // a producer's timestamp stands, as in Kafka
 	r.p.SetSettings(s)
 	r.prints("[]")(r.due())
+}
+
+func TestUploadsFromTheFutureAgeTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p Partition
+		ages := func(lastOffsets ...int64) (all []time.Duration) {
+			var segs []seglog.SegmentInfo
+			for _, last := range lastOffsets {
+				segs = append(segs, seglog.SegmentInfo{LastOffset: last, MaxTimestamp: time.Now().UnixMilli() + weekMS})
+			}
+			p.dateUploads(segs, time.Now())
+			for _, seg := range segs {
+				all = append(all, time.Since(time.UnixMilli(seg.MaxTimestamp)))
+			}
+			return all
+		}
+		expect{t}.prints("[0s 0s]")(ages(9, 99))
+		time.Sleep(time.Hour)
+		expect{t}.prints("[1h0m0s 0s]")(ages(19, 109)) // the run has lost a segment, and gained one
+		expect{t}.prints("[1h0m0s 0s]")(ages(99, 109))
+	})
+}
+
+func TestProducersFromTheFutureExpire(t *testing.T) {
+	r, level := newTransactor(t), featurelevel.Evidence
+	r.p.cfg.Level = func() int { return level }
+	r.p.SetSettings(Settings{})
+	pass := func(d time.Duration) { r.p.steady.since = r.p.steady.since.Add(-d) }
+	for range 2 { // the second excursion, between two rounds, restarts the wait
+		r.now = 500 * weekMS
+		r.prints(nil)(r.write(Transaction{ProducerID: 1}, "k", "v"))
+		r.step(Write{Marker: &Marker{Transaction: Transaction{ProducerID: 2, Number: 1}}})
+		r.apply(command{kind: kindShares, payload: share.Change{Op: share.Delete, Epoch: share.Epoch{Term: 1}}.Append(nil)}, nil)
+		r.now = weekMS
+		r.prints("[]")(r.due())
+		pass(producerExpiry - time.Hour)
+		r.prints("[]")(r.due())
+	}
+	pass(time.Hour)
+	level--
+	r.prints("[]")(r.due())
+	level++
+	r.prints("[restamp[604800000]]")(r.due())
+	r.apply(command{kind: kindRestamp, arg: [2]int64{weekMS}}, nil)
+	r.prints("[]")(r.due())
+	r.now += weekMS
+	r.apply(valueOf(decodeCommand(r.p.group.maintainer.plan(r.p)[0])), nil)
+	r.prints(0, 0, 0)(r.p.state.producers.Len(), r.p.state.transactions.Len(), len(r.p.state.shares.Deleted))
+}
+
+func TestTombstonesFromTheFutureExpire(t *testing.T) {
+	r := newTransactor(t)
+	r.p.cfg.Level = func() int { return featurelevel.Evidence }
+	r.p.SetSettings(Settings{CleanupCompact: true, DeleteRetention: time.Hour})
+	compact := func(want string, kept int) {
+		t.Helper()
+		r.prints(want)(r.due())
+		r.apply(valueOf(decodeCommand(r.p.group.maintainer.plan(r.p)[0])), nil)
+		persist(t, r.p)
+		stats, _, err := r.p.compactor.Compact(t.Context(), CompactLimits{Memory: 1 << 20})
+		r.prints(kept, nil)(stats.Kept, err)
+		r.apply(command{kind: kindCompacted, arg: [2]int64{r.p.state.compactions.seq, time.Hour.Milliseconds()}}, nil)
+		r.prints("[]")(r.due())
+	}
+	var b record.Builder
+	b.Add(1000, []byte("k"), nil)
+	r.apply(command{kind: kindBatches}, b.Batch())
+	r.apply(command{kind: kindRoll}, nil)
+	r.now = 500 * weekMS
+	compact("[compact with grace[1 3600000]]", 1)
+	r.prints(r.now)(r.p.state.manifest(r.p.log.State()).state().compactTime)
+	for _, r.now = range []int64{weekMS, 2 * weekMS} { // a jump of the clock is no age
+		r.prints("[]")(r.due())
+	}
+	r.p.steady.since = r.p.steady.since.Add(-time.Hour)
+	compact("[compact and restamp[1 3600000]]", 1)
+	r.now += time.Hour.Milliseconds()
+	compact("[compact with grace[1 3600000]]", 0)
 }

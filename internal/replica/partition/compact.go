@@ -20,6 +20,8 @@ type Compaction struct {
 	SegmentBytes int64 `json:"segment_bytes"`
 	// Cutoff is the latest delete horizon of the tombstones to remove, in Unix ms; 0 means Time.
 	Cutoff int64 `json:"cutoff,omitempty"`
+	// Restamp replaces the delete horizons after Horizon.
+	Restamp bool `json:"restamp,omitempty"`
 }
 
 // maxCompactions bounds the backlog of a replica that falls behind. The oldest are dropped, since a
@@ -92,7 +94,7 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 	stats, err = log.Compact(ctx, seglog.CompactRequest{
 		Aborted: record.NewAbortedSet(aborted),
 		Seq:     next.Seq, UpTo: next.UpTo, SegmentBytes: next.SegmentBytes, Now: cmp.Or(next.Cutoff, next.Time), Horizon: next.Horizon,
-		Memory: limits.Memory, Wait: wait,
+		Memory: limits.Memory, Wait: wait, Restamp: next.Restamp,
 	})
 	if errors.Is(err, seglog.ErrClosed) {
 		return stats, false, nil // the compaction resumes when the replica is reopened

@@ -32,8 +32,11 @@ func (c *Compactor) Hold(token string, lease time.Duration) (decided int64) {
 	return c.p.state.compactions.seq
 }
 
-// heldLocked drops the expired holds, and reports whether any is left. It needs applyMu.
+// heldLocked drops the holds that have expired or are from a clock that was ahead, and reports
+// whether any is left. It needs applyMu.
 func (c *Compactor) heldLocked(now time.Time) bool {
-	maps.DeleteFunc(c.holds, func(_ string, until time.Time) bool { return !now.Before(until) })
+	maps.DeleteFunc(c.holds, func(_ string, until time.Time) bool {
+		return !now.Before(until) || until.Sub(now) > maxCompactionLease+futureSlack
+	})
 	return len(c.holds) > 0
 }

@@ -6,7 +6,7 @@ import "github.com/raftsman/raftsman/internal/featurelevel"
 
 // kindNote (feature level) changes no state. Upgrade tests use it as a kind that older programs
 // do not know.
-const kindNote kind = 21
+const kindNote kind = 23
 
 var nextKinds = []kindSpec{
 	{"note", featurelevel.Next, 1, 0, func(*Partition, entry) (*outcome, error) { return &outcome{}, nil }},

@@ -56,6 +56,15 @@ func (gs graces) confirmed(seq, until int64) graces {
 	return gs
 }
 
+// endingBy returns the graces, of which no confirmed one ends after a time.
+func (gs graces) endingBy(until int64) graces {
+	gs = slices.Clone(gs)
+	for i, g := range gs {
+		gs[i].Until = min(g.Until, max(until, 1))
+	}
+	return gs
+}
+
 // unconfirmed returns the oldest compaction that some replica may not have carried out.
 func (gs graces) unconfirmed() (seq int64, ok bool) {
 	if i := slices.IndexFunc(gs, func(g Grace) bool { return g.Until == 0 }); i >= 0 {

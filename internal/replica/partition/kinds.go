@@ -27,6 +27,8 @@ const (
 	kindRemote         kind = 18 // applies the remote.Change in its payload
 	kindMirror         kind = 19 // (term or 0) applies the MirrorStep in its payload, with the batches in the data
 	kindShares         kind = 20 // (term or 0) applies the share.Changes in its payload
+	kindRestamp        kind = 21 // (time) replaces the later stamps of all that kindExpire forgets
+	kindRestampCompact kind = 22 // is kindGracedCompact that also replaces the delete horizons after its own
 )
 
 type kindSpec struct {
@@ -70,6 +72,8 @@ var kinds = append([]kindSpec{
 	kindRemote:         {"tiered storage", featurelevel.Tiering, 0, hasPayload, (*Partition).applyRemote},
 	kindMirror:         {"mirror", featurelevel.Mirrors, 1, hasPayload | notWhileRestoring, (*Partition).applyMirror},
 	kindShares:         {"share groups", featurelevel.ShareGroups, 1, hasPayload, (*Partition).applyShares},
+	kindRestamp:        {"restamp", featurelevel.Evidence, 1, 0, (*Partition).applyRestamp},
+	kindRestampCompact: {"compact and restamp", featurelevel.Evidence, 2, notWhileRestoring, (*Partition).applyCompact},
 }, nextKinds...)
 
 // allows reports whether the cluster's feature level lets a leader propose a kind.

@@ -128,6 +128,10 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, reached.UnixMilli())) > 0 || p.state.shares.Expirable(reached.UnixMilli()) {
 		due = append(due, commandAt(reached, kindExpire, before))
 	}
+	restampProducers, restampTombstones := p.restampsDueLocked(s, now)
+	if restampProducers {
+		due = append(due, p.command(kindRestamp, now.UnixMilli()))
+	}
 	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s, now.Sub(time.UnixMilli(p.state.active.since)))) {
 		due = append(due, p.command(kindRoll, base))
 	}
@@ -149,6 +153,9 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if s.Remote.Enable || tiers.Store != "" || st.Start > tiers.Local {
 		layout := p.Tier().layout(log, st, tiers)
 		retained, tiering = layout.bothTiers(nil), p.Tier().plan(layout, active, uploadLimit)
+		if s.LogAppendTime {
+			p.dateUploads(retained.Segments, now)
+		}
 		if layout.copies && layout.lowSpace && bytesOf(st) >= smallSegment {
 			m.scarceAt = time.Now()
 		}
@@ -170,9 +177,11 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && stable > tiers.Start && !waits {
 		due = append(due, p.command(kindLogStart, stable)) // the active segment too, up to an open transaction
 	}
-	if upTo, ok := planCompaction(st, stable, s, reached, log.FirstTimestamp); ok && !busy && !held && tiers.Store == "" {
+	if upTo, ok := planCompaction(st, stable, s, reached, log.FirstTimestamp); (ok || restampTombstones) && !busy && !held && tiers.Store == "" {
 		k := kindCompact
-		if p.cfg.allows(kindGracedCompact) {
+		if restampTombstones {
+			k = kindRestampCompact
+		} else if p.cfg.allows(kindGracedCompact) {
 			k = kindGracedCompact
 		}
 		horizon := now.UnixMilli() + s.DeleteRetention.Milliseconds()

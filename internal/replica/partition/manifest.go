@@ -25,6 +25,9 @@ type Manifest struct {
 	// Compactions are the pending compactions, oldest first. CompactSeq numbers the last one decided.
 	Compactions []Compaction `json:"compactions,omitempty"`
 	CompactSeq  int64        `json:"compact_seq,omitempty"`
+	// CompactTime is the latest time from which a delete horizon or a grace period was computed, in Unix ms.
+	// Older programs drop it, so only a leader's decisions may use it.
+	CompactTime int64 `json:"compact_time,omitempty"`
 	// Refill is the token of the backup that is being restored, or 0.
 	Refill int64 `json:"refill,omitempty"`
 	// Refilled is the token of the completed restore, or 0. Older programs may drop it.
@@ -125,6 +128,7 @@ type state struct {
 	active       active
 	compactions  compactions
 	graces       graces
+	compactTime  int64
 	refill       int64        // token of the backup that the partition is being filled from, or 0
 	refilled     int64        // token of the completed restore, or 0
 	mirror       *MirrorState // replaced, never changed; may be nil
@@ -152,6 +156,7 @@ func (s *state) manifest(st seglog.State) Manifest {
 		ActiveSince:  s.active.since,
 		Compactions:  s.compactions.pending(st.Compacted.Seq),
 		CompactSeq:   s.compactions.seq,
+		CompactTime:  s.compactTime,
 		Graces:       s.graces,
 		Transactions: s.transactions.Snapshot(),
 		Refill:       s.refill,
@@ -172,6 +177,7 @@ func (m Manifest) state() state {
 		tiers:        m.tiers(),
 		refill:       m.Refill,
 		refilled:     m.Refilled,
+		compactTime:  m.CompactTime,
 		mirror:       m.Mirror,
 		shares:       m.Shares,
 	}

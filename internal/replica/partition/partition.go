@@ -55,8 +55,9 @@ type Partition struct {
 
 	// tierScheduled says that a pending upload may be this replica's own.
 	tierScheduled atomic.Bool
-	// futureSegments is replaced by each round of maintenance. It may be nil.
-	futureSegments atomic.Pointer[futureSegments]
+	// futureSegments and futureUploads are replaced by each round of maintenance. They may be nil.
+	futureSegments, futureUploads atomic.Pointer[futureSegments]
+	steady                        steadyTime
 
 	// dueEviction is the decision of the last round of maintenance, or nil.
 	dueEviction atomic.Pointer[dueEviction]

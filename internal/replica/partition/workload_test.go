@@ -59,6 +59,8 @@ var generators = map[kind]func(*workload, *Partition) (command, []byte){
 	kindResumedBatches: (*workload).batches,
 	kindCompact:        (*workload).compaction,
 	kindGracedCompact:  (*workload).compaction,
+	kindRestampCompact: (*workload).compaction,
+	kindRestamp:        func(w *workload, _ *Partition) (command, []byte) { return args(w.now - w.duration()), nil },
 	kindTransactions:   (*workload).transactions,
 	kindRemote:         (*workload).tierChange,
 	kindMirror:         (*workload).mirrorStep,

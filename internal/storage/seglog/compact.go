@@ -26,6 +26,8 @@ type CompactRequest struct {
 	// Tombstones whose delete horizon is not behind Now go. Those that no
 	// compaction has met before get Horizon. Both in ms.
 	Now, Horizon int64
+	// Restamp also gives Horizon to the tombstones that have a later one.
+	Restamp bool
 	// Aborted has the aborted transactions with batches below UpTo. All others there are committed.
 	Aborted record.AbortedSet
 	// Memory bounds the map of keys, in bytes. If they do not fit, the segments are

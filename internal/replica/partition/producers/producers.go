@@ -169,6 +169,13 @@ func (s *State) Idle(before int64, needed func(id int64) bool) bool {
 	return false
 }
 
+// Restamp replaces the times after to.
+func (s *State) Restamp(to int64) {
+	for _, p := range s.byID {
+		p.time = min(p.time, to)
+	}
+}
+
 // Cutoff returns the time with which Expire leaves at most n producers, or 0 if there are no more than
 // n.
 func (s *State) Cutoff(n int) int64 {

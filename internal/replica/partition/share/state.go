@@ -182,3 +182,19 @@ func (s *State) Expire(now int64) {
 		s.Deleted = append([]Deletion(nil), s.Deleted[1:]...)
 	}
 }
+
+// NewestStamp returns the latest time of a group's deletion, or 0.
+func (s State) NewestStamp() (newest int64) {
+	for _, d := range s.Deleted {
+		newest = max(newest, d.Time)
+	}
+	return newest
+}
+
+// Restamp replaces the times of the deletions after to.
+func (s *State) Restamp(to int64) {
+	s.Deleted = slices.Clone(s.Deleted)
+	for i, d := range s.Deleted {
+		s.Deleted[i].Time = min(d.Time, to)
+	}
+}

@@ -196,6 +196,22 @@ func (s *State) Expire(before, now int64) {
 	}
 }
 
+// NewestStamp returns the latest time of a finished transaction, or 0.
+func (s *State) NewestStamp() (newest int64) {
+	for _, f := range s.finished {
+		newest = max(newest, f.Time)
+	}
+	return newest
+}
+
+// Restamp replaces the times of the transactions that finished after to.
+func (s *State) Restamp(to int64) {
+	for id, f := range s.finished {
+		f.Time = min(f.Time, to)
+		s.finished[id] = f
+	}
+}
+
 // ListOpen returns the open transactions, ordered by first offset.
 func (s *State) ListOpen() []Open {
 	return slices.SortedFunc(maps.Values(s.open), func(a, b Open) int { return cmp.Compare(a.First, b.First) })

@@ -1,0 +1,37 @@
+package group
+
+import (
+	"testing"
+	"time"
+)
+
+func TestOffsetsFromTheFutureExpire(t *testing.T) {
+	r := newRig(t, ConsumerConfig{}) // offsets are kept for an hour
+	var monotonic time.Time
+	mirror, held := true, false
+	r.cfg.Monotonic = func() time.Time { return monotonic }
+	r.cfg.Followed = func(string) (time.Time, bool) { return r.now, mirror }
+	r.cfg.Reached = func() time.Time { return map[bool]time.Time{false: r.now, true: time.UnixMilli(0)}[held] }
+	after := func(minutes, want int) {
+		t.Helper()
+		for range minutes {
+			monotonic = monotonic.Add(time.Minute)
+			r.pass(time.Minute)
+		}
+		if got := r.m.Positions(); len(got) != want {
+			t.Fatalf("offsets %+v, want %d", got, want)
+		}
+	}
+	r.send(mirrored("", 1))
+	r.now = r.now.AddDate(0, 0, -200)
+	r.reload()
+	after(200, 1)
+	mirror = false
+	after(30, 1)
+	r.pass(24 * time.Hour) // a jump of the clock is no age
+	after(29, 1)
+	held = true
+	after(60, 1)
+	held = false
+	after(15, 0)
+}
