@@ -1,14 +1,17 @@
 package etcdmember
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -128,6 +131,12 @@ func TestPeerPortObeysAdmit(t *testing.T) {
 		expect.That(resp.StatusCode).Is(t, want)
 		return resp.Body
 	}
+	anonymous := dial.HTTP(dial.TCP(0))
+	anonymous.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
+	if resp, err := (&http.Client{Transport: anonymous}).Get(nodes[0].peerURLText() + "/members"); err == nil {
+		resp.Body.Close()
+		t.Error("a peer without a certificate was served")
+	}
 	// The test takes the stream of a learner that never starts.
 	learner := membership.NewMemberAsLearner("", types.MustNewURLs([]string{newOne(t, t.TempDir()).peerURLText()}), "", nil)
 	testwait.For(t, "a learner", func() error { _, err := a.AddMember(t.Context(), *learner); return err })
@@ -145,4 +154,22 @@ func TestPeerPortObeysAdmit(t *testing.T) {
 	}
 	denied.Store(false)
 	get("/members", learner.ID, http.StatusOK)
+}
+
+// failingListener returns its errors in turn.
+type failingListener struct {
+	net.Listener
+	errs []error
+}
+
+func (l *failingListener) Accept() (_ net.Conn, err error) {
+	err, l.errs = l.errs[0], l.errs[1:]
+	return nil, err
+}
+
+func (*failingListener) Close() error { return nil }
+
+func TestPeerPortOutlastsLackOfDescriptors(t *testing.T) {
+	ln := &failingListener{errs: []error{syscall.EMFILE, io.EOF}}
+	expect.That(http.Serve(peerListener{Listener: ln}, nil)).Is(t, io.EOF)
 }

@@ -29,8 +29,12 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 		e, err = embed.StartEtcd(cfg)
 		return e, func() {}, err
 	}
-	info := cfg.PeerTLSInfo
-	ln, err := rafthttp.NewListener(addr, &info)
+	secure, err := cfg.PeerTLSInfo.ServerConfig()
+	if err != nil {
+		return nil, nil, err
+	}
+	addr.Scheme = "http" // etcd's TLS listener ends at its first error, even if the process is only short of descriptors
+	ln, err := rafthttp.NewListener(addr, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -45,7 +49,7 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		_ = server.Serve(peerListener{ln, t.Admit}) // it fails only when it is closed, or cannot accept any more
+		_ = server.Serve(peerListener{ln, secure, t.Admit}) // it fails only when it is closed, or cannot accept any more
 		e.Server.HardStop()
 	})
 	return e, func() {
@@ -74,19 +78,22 @@ func guardPeers(e *embed.Etcd) http.HandlerFunc {
 	}
 }
 
-// peerListener wraps etcd's listener, which has completed the handshake and verified the certificate.
+// peerListener adds TLS, which must require a client certificate.
 type peerListener struct {
 	net.Listener
-	admit func(*x509.Certificate) error
+	secure *tls.Config
+	admit  func(*x509.Certificate) error
 }
 
 func (l peerListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
-		return nil, net.ErrClosed // etcd's listener does not recover even from a temporary error
+		return nil, err
 	}
-	cert := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
-	return &peerConn{Conn: conn, admit: func() error { return l.admit(cert) }}, nil
+	secured := tls.Server(conn, l.secure)
+	// admit is first called for a request, so after the handshake.
+	cert := sync.OnceValue(func() *x509.Certificate { return secured.ConnectionState().PeerCertificates[0] })
+	return &peerConn{Conn: secured, admit: func() error { return l.admit(cert()) }}, nil
 }
 
 type peerConnKey struct{}
