@@ -108,3 +108,8 @@ func TestWarnOfDNS(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherFamilySecond(t *testing.T) {
+	expect.That(otherFamilySecond(strings.Fields("::1 ::2 ::3 127.0.0.1 127.0.0.2"))).Is(t, strings.Fields("::1 127.0.0.1 ::2 ::3 127.0.0.2"))
+	expect.That(otherFamilySecond(strings.Fields("::1 ::2"))).Is(t, strings.Fields("::1 ::2"))
+}

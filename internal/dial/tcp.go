@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -28,8 +30,17 @@ func Resolving(open Func, limit time.Duration) Func {
 		if err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		}
-		return openAny(ctx, open, ips, port)
+		return openAny(ctx, open, otherFamilySecond(ips), port)
 	}
+}
+
+// otherFamilySecond keeps a broken IPv6 route from costing a headStart for each IPv6 address.
+func otherFamilySecond(ips []string) []string {
+	i := slices.IndexFunc(ips, func(ip string) bool { return strings.Contains(ip, ":") != strings.Contains(ips[0], ":") })
+	if i < 0 {
+		return ips
+	}
+	return slices.Concat(ips[:1], ips[i:i+1], ips[1:i], ips[i+1:])
 }
 
 // openAny returns the first connection that succeeds, or else the first error.
