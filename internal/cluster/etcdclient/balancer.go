@@ -28,7 +28,8 @@ type policy struct {
 	probeEvery time.Duration
 	keepNames  bool // the client's dialer resolves them
 	log        *slog.Logger
-	current    atomic.Pointer[pool] // gRPC replaces the balancer after a long idle time
+	readable   atomic.Pointer[[]byte] // a key that the client was allowed to read
+	current    atomic.Pointer[pool]   // gRPC replaces the balancer after a long idle time
 }
 
 // gRPC configures a balancer only through JSON, so that holds a key of policies.
@@ -52,7 +53,7 @@ func (p *policy) newClient(cfg clientv3.Config) (*clientv3.Client, error) {
 	cfg.DialOptions = append([]grpc.DialOption{
 		grpc.WithDisableServiceConfig(), // etcd's resolver asks for round robin
 		grpc.WithDefaultServiceConfig(fmt.Sprintf(`{"loadBalancingConfig":[{%q:{"Key":%d,"KeepNames":%t}}]}`, balancerName, key, p.keepNames)),
-		grpc.WithChainUnaryInterceptor(moveReads), grpc.WithChainStreamInterceptor(moveStreams),
+		grpc.WithChainUnaryInterceptor(p.noteReadable, moveReads), grpc.WithChainStreamInterceptor(moveStreams),
 	}, cfg.DialOptions...)
 	return clientv3.New(cfg)
 }
@@ -77,7 +78,7 @@ func (builder) ParseConfig(text json.RawMessage) (serviceconfig.LoadBalancingCon
 }
 
 func (builder) Build(cc balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
-	p := &pool{cc: cc, connected: make(chan struct{}, 1), turns: make(map[string]int)}
+	p := &pool{cc: cc, connected: make(chan struct{}, 1), turns: make(map[string]int), used: time.Now()}
 	p.life, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -94,15 +95,21 @@ type pool struct {
 	mu        sync.Mutex // also guards the fields of endpoints and members that change
 	endpoints []*endpoint
 	turns     map[string]int // by method, so that consecutive renewals reach different members
+	used      time.Time      // of the latest pick
+	resting   bool           // see restAfter
 }
 
 // endpoint is an address that the client was given.
 type endpoint struct {
 	addr    resolver.Address
+	index   int // in Client.Endpoints; gRPC gives an endpoint once for each address of a proxy
 	members []*member
 	stop    context.CancelFunc // ends its look-ups
 	lookup  fault
 }
+
+// proxied reports whether gRPC has replaced the address with that of HTTPS_PROXY.
+func (e *endpoint) proxied() bool { return e.addr.ServerName == "" }
 
 // member is one IP address of an endpoint.
 type member struct {
@@ -148,7 +155,7 @@ func (p *pool) UpdateClientConnState(s balancer.ClientConnState) error {
 	}
 	old := p.endpoints
 	p.endpoints = nil
-	for _, given := range s.ResolverState.Endpoints {
+	for index, given := range s.ResolverState.Endpoints {
 		for _, addr := range given.Addresses {
 			if i := slices.IndexFunc(old, func(e *endpoint) bool { return e.addr.Equal(addr) }); i >= 0 {
 				p.endpoints = append(p.endpoints, old[i])
@@ -156,6 +163,7 @@ func (p *pool) UpdateClientConnState(s balancer.ClientConnState) error {
 			} else {
 				p.endpoints = append(p.endpoints, p.openLocked(addr))
 			}
+			p.endpoints[len(p.endpoints)-1].index = index
 		}
 	}
 	for _, e := range old {
@@ -173,6 +181,9 @@ func (p *pool) connectLocked(e *endpoint, addr string) {
 	m, target := &member{addr: addr, name: addr}, e.addr
 	if target.Addr != addr {
 		m.name, target.Addr = fmt.Sprintf("%s (%s)", target.Addr, addr), addr
+	}
+	if e.proxied() {
+		m.name = "behind the proxy " + addr
 	}
 	var err error
 	m.sub, err = p.cc.NewSubConn([]resolver.Address{target}, balancer.NewSubConnOptions{StateListener: func(s balancer.SubConnState) { p.changed(m, s) }})
@@ -251,6 +262,10 @@ func (p *pool) failureLocked() (err error) {
 func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.used = time.Now(); p.resting {
+		p.resting = false
+		p.probeSoon()
+	}
 	c := info.Ctx.Value(callKey{}).(*call)
 	best, rank := p.membersLocked(), 1
 	several := len(best) > 1

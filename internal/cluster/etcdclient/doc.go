@@ -10,7 +10,7 @@
 //
 //   - Members are only compared with each other. If none passes, all are used.
 //   - A write is never moved, because it may still take effect. So a new client holds its writes back
-//     until a member has passed, or the first round of probes has ended.
+//     until a member has passed, or the first round of probes has ended. So does one that was unused for a minute.
 //   - etcd checks the user after it has caught up, so a probe that is denied has passed.
 //   - Client.Endpoints and the connection's state ignore all this. The connection is ready while any member is connected.
 package etcdclient

@@ -26,7 +26,7 @@ func (f fault) lasting() bool { return f.last.Sub(f.first) >= reportAfter }
 
 // Fault is a member that a client does not use.
 type Fault struct {
-	Member string // HOST:PORT, followed by the IP address if the host is a name
+	Member string // HOST:PORT, followed by the IP address if the host is a name; behind a proxy, the endpoint
 	Why    error
 	Down   bool // there is no connection
 }
@@ -37,6 +37,7 @@ func (c *Client) Faults() (faults []Fault) {
 	if p == nil {
 		return nil
 	}
+	given := c.Endpoints() // SetEndpoints takes p.mu under the client's lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := p.membersLocked()
@@ -45,7 +46,7 @@ func (c *Client) Faults() (faults []Fault) {
 		return nil
 	}
 	for _, e := range p.endpoints {
-		reached := slices.ContainsFunc(e.members, isReady)
+		reached := slices.ContainsFunc(p.endpoints, func(o *endpoint) bool { return o.index == e.index && slices.ContainsFunc(o.members, isReady) })
 		if !reached && e.lookup.lasting() {
 			faults = append(faults, Fault{e.addr.Addr, e.lookup.err, true})
 			continue
@@ -53,7 +54,11 @@ func (c *Client) Faults() (faults []Fault) {
 		for _, m := range e.members {
 			// A name may have addresses on which etcd does not listen.
 			if m.fault.lasting() && !alone && (m.wasReady || !reached) {
-				faults = append(faults, Fault{m.name, m.fault.err, !m.ready})
+				name := m.name
+				if e.proxied() && e.index < len(given) {
+					name = given[e.index]
+				}
+				faults = append(faults, Fault{name, m.fault.err, !m.ready})
 			}
 		}
 	}

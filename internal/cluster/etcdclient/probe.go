@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -27,10 +28,13 @@ const (
 	probeRetry = 250 * time.Millisecond
 	// probation is how many probes in a row a member must pass after a failure.
 	probation = 3
+	// restAfter ends the probes of an unused client. Nothing renews its token, and etcd logs each use of an expired one.
+	restAfter = time.Minute
 )
 
 var (
 	errNoLeader = errors.New("it has no leader")
+	errLearner  = errors.New("it is a learner")
 	errSlow     = errors.New("it lags behind the other members, or hangs")
 )
 
@@ -40,6 +44,22 @@ func probeInterval(ttl time.Duration) time.Duration {
 		return maxProbeEvery
 	}
 	return min(max(ttl/5, minProbeEvery), maxProbeEvery)
+}
+
+// noteReadable finds a key for the probes. A denied probe passes too, but counts as a failed request in etcd's metrics.
+func (p *policy) noteReadable(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	err := invoke(ctx, method, req, reply, cc, opts...)
+	if read, ok := req.(*pb.RangeRequest); ok && err == nil {
+		p.readable.Store(new(read.Key))
+	}
+	return err
+}
+
+func (p *policy) probeKey() []byte {
+	if key := p.readable.Load(); key != nil {
+		return *key
+	}
+	return []byte("health")
 }
 
 func (p *pool) probeSoon() {
@@ -87,7 +107,7 @@ func (p *pool) round(ctx context.Context) (probes []*probe) {
 			pr := &probe{member: m}
 			probes = append(probes, pr)
 			wg.Go(func() {
-				if pr.run(ctx); pr.err == nil {
+				if pr.run(ctx, p.policy.probeKey()); pr.err == nil {
 					select {
 					case passes <- pr:
 					case <-ctx.Done():
@@ -116,7 +136,7 @@ func (p *pool) round(ctx context.Context) (probes []*probe) {
 	return probes
 }
 
-// candidates returns the members to probe: none if the client has no choice.
+// candidates returns the members to probe: none if the client has no choice, or is unused.
 func (p *pool) candidates() []*member {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,20 +144,29 @@ func (p *pool) candidates() []*member {
 	if len(all) < 2 {
 		return nil
 	}
+	if p.resting = time.Since(p.used) > restAfter && !slices.ContainsFunc(all, func(m *member) bool { return len(m.calls) > 0 }); p.resting {
+		for _, m := range all {
+			m.verdict = unprobed
+		}
+		return nil
+	}
 	return slices.DeleteFunc(all, func(m *member) bool { return !m.ready })
 }
 
-// run returns when the member has passed, or ctx has ended.
-func (pr *probe) run(ctx context.Context) {
+// run returns when the member has passed or is a learner, or ctx has ended.
+func (pr *probe) run(ctx context.Context, key []byte) {
 	for pr.err = errSlow; ctx.Err() == nil; {
 		began := time.Now()
-		err := pr.member.direct.Invoke(clientv3.WithRequireLeader(ctx), "/etcdserverpb.KV/Range", &pb.RangeRequest{Key: []byte("health"), CountOnly: true}, new(pb.RangeResponse))
+		err := pr.member.direct.Invoke(clientv3.WithRequireLeader(ctx), "/etcdserverpb.KV/Range", &pb.RangeRequest{Key: key, CountOnly: true}, new(pb.RangeResponse))
 		switch code := status.Code(err); {
 		case code == codes.OK, code == codes.PermissionDenied, code == codes.Unauthenticated, code == codes.InvalidArgument: // the last: no user
 			pr.took, pr.err = time.Since(began), nil
 			return
 		case errors.Is(rpctypes.Error(err), rpctypes.ErrNoLeader):
 			pr.err = errNoLeader
+		case rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner): // its code differs between versions
+			pr.err = errLearner
+			return
 		case ctx.Err() == nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrTimeout):
 			pr.err = fmt.Errorf("it refuses reads: %s", status.Convert(err).Message())
 		}
@@ -173,7 +202,9 @@ func (p *pool) judge(probes []*probe) {
 		if pr.err == nil || !m.ready {
 			continue
 		}
-		if m.verdict = failed; works {
+		if m.verdict = failed; errors.Is(pr.err, errLearner) {
+			m.fault = fault{} // it is not meant to serve
+		} else if works {
 			if m.probation == 0 {
 				p.policy.log.Warn("an etcd member is failing; using the others", "member", m.name, "because", pr.err, "do", "check its log, its disk and its links to the other members")
 			}
