@@ -20,7 +20,7 @@ import (
 // localPartition is a replica as the Kafka server sees it. The server compares such values.
 type localPartition struct {
 	p         *partition.Partition
-	disk      interface{ Full() bool }
+	disk      *nodehealth.Monitor
 	redirects *redirects
 	id        peers.PartitionID
 	// follows says whether the replica follows its leader closely; nil: it does not.
@@ -41,12 +41,14 @@ func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kaf
 	write := writeOf(w)
 	write.More = true
 	queue := l.p.Append(write, func(r partition.AppendResult) {
+		l.disk.InFlight(-len(w.Batch))
 		if errors.Is(r.Err, partition.ErrNotLeader) {
 			l.redirects.answer(l.id, l.refused(w, r.Err, done))
 			return
 		}
 		done(appended(r))
 	})
+	l.disk.InFlight(len(w.Batch)) // only now, so that no batch is refused for its own size
 	if queue == nil {
 		return nil // a nil *Queue is not a nil Flusher
 	}

@@ -72,6 +72,9 @@ func (t *Transport) receive(c *conn, h header, cmd any, body []byte) byte {
 			answer = (*f)(cmd)
 		}
 	}
+	if _, refused := answer.(error); refused {
+		return codeBusy
+	}
 	return t.handIn(request{from: c, head: h}, rpc, answer)
 }
 

@@ -185,7 +185,7 @@ var interrupted = func() context.Context {
 // SetScreen has f look at each append (but heartbeats), snapshot and vote request that comes
 // from the network, before raft does. It may change the request, or return the response
 // to it, which raft does not get to see then. It is called by the goroutines that
-// read connections.
+// read connections. If it returns an error, the sender gets ErrBusy.
 func (t *Transport) SetScreen(f func(cmd any) (answer any)) { t.screen.Store(&f) }
 
 // SetCommitLimit sets what says how much of a commit index followers may be told. It

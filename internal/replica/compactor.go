@@ -2,11 +2,9 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -177,9 +175,6 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	jobs.Compaction.NoteWhile(c.Logger, key, err, func() bool { _, open := c.Replicas.byReplica(key.id, key.replica); return open })
 	if ctx.Err() != nil || !more && err == nil {
 		return
-	}
-	if errors.Is(err, syscall.ENOSPC) {
-		c.Replicas.host.ReleaseReserve()
 	}
 	took := time.Since(began)
 	c.metrics.add(stats, took, err)

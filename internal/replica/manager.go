@@ -35,7 +35,7 @@ type Manager struct {
 	maxReplicas              int
 	internalSegments         map[string]int64
 	settingsAge              settingsAge
-	space                    func(topic string, index int32) partition.Space
+	space                    func(g *replication.Group) partition.Space
 	maintenance              time.Duration
 	log                      *slog.Logger
 	now                      func() time.Time
@@ -114,7 +114,7 @@ type Options struct {
 	// InternalSegments has, for each internal topic, the segment size that fits the node's volume.
 	InternalSegments map[string]int64
 	// Space is partition.Config.Space.
-	Space func(topic string, index int32) partition.Space
+	Space func(g *replication.Group) partition.Space
 
 	View func() *cluster.View
 	// SaveView makes the current view, or a later one, durable.

@@ -44,10 +44,6 @@ func (v Volume) Headroom() int64 { return v.share(4, 16<<20, 10<<30) }
 // Segment is the default size of a segment. Retention frees whole segments.
 func (v Volume) Segment() int64 { return v.share(16, 1<<20, 256<<20) }
 
-// RecoveryFree is the free space below which the coordinators stop writing too, given the free space
-// below which records are refused.
-func (v Volume) RecoveryFree(minFree int64) int64 { return min(minFree, v.MinFree()) / 4 }
-
 // InternalSegment is the size of an internal topic's segments. Compaction skips the active segments,
 // which take about an eighth of the volume for the default of 66 partitions.
 func (v Volume) InternalSegment() int64 { return v.share(512, 1<<20, 100<<20) }

@@ -300,9 +300,9 @@ type Config struct {
 
 	// MinFreeDisk is the space in bytes, in the file system of DataDir, below
 	// which the node takes no more records from clients (--min-free-disk).
-	// What it follows still needs some: at least WAL.FileSize and a few
-	// segments. Replicas that catch up by segments leave as much free, or half of it
-	// if they lack little. Negative: none is kept. Default 512 MiB.
+	// Leaders take none either unless a majority of the replicas has that much. Below
+	// half of it, the node stops following where the majority can do without it. It should hold
+	// at least WAL.FileSize and a few segments. Negative: none is kept. Default 512 MiB.
 	MinFreeDisk int64
 
 	// Security turns TLS, logins and ACLs on. Default: off.

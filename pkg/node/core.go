@@ -38,6 +38,7 @@ import (
 
 // core is everything that needs the node's identity, in the order in which it is built.
 type core struct {
+	disks      *nodehealth.Disks
 	tierStore  *tierstore.Service
 	tiering    *tiering.Service
 	storeMeter *tiering.Meter
@@ -78,7 +79,7 @@ type core struct {
 // that has lost its manifest is an error too.
 func (n *Node) openCore(strict bool) error {
 	for _, step := range []func() error{
-		n.openTiering, func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openShares, n.openServices, n.openMirrors,
+		n.openDisks, n.openTiering, func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openShares, n.openServices, n.openMirrors,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -119,7 +120,9 @@ func (n *Node) openReplication(strict bool) (err error) {
 		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.clock.Now, Time: n.clock,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
 		InternalSegments: map[string]int64{coordinator.OffsetsTopic: n.volume.InternalSegment(), transactions.StateTopic: n.volume.InternalSegment()},
-		Space:            func(topic string, index int32) partition.Space { return n.monitor.Space(topic, index) },
+		Space: func(g *replication.Group) partition.Space {
+			return n.monitor.Space(g)
+		},
 		Led: func(id cluster.RaftGroupID) bool {
 			l, ok := n.leaders.OfRaftGroup(id)
 			return ok && n.peers.Alive(l.Node)
@@ -131,7 +134,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	}
 	n.host, err = replication.Open(replication.Config{
 		Dir: c.DataDir, ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, RefuseLost: strict,
-		WALDir: walDir, WALMaxAge: c.WALMaxAge, DataDisk: n.dataDisk(), PeerConnections: cores.PeerConnections(),
+		WALDir: walDir, WALMaxAge: c.WALMaxAge, DataDisk: n.dataDisk(), Space: n.disks, PeerConnections: cores.PeerConnections(),
 		Store: c.RaftStore, Listener: n.peerLn, Dial: c.Dial, Resolver: n.peers,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
 		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
@@ -161,7 +164,7 @@ func (n *Node) openReplicas() (err error) {
 	if files < fewDescriptors {
 		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
-	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk, Workers: c.cores().SegmentWriters(),
+	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), Ledger: n.disks.Data, Workers: c.cores().SegmentWriters(),
 		TailBytes: memory.Tails(), IndexCacheBytes: memory.IndexCache()}
 	files.segments(&opts)
 	writer := seglog.NewWriter(opts)
@@ -172,7 +175,7 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
-		DiskFull: func() bool { return n.monitor.Full() }, Tiering: n.tiering,
+		Tiering: n.tiering,
 	}); err != nil {
 		return err
 	}
@@ -213,15 +216,15 @@ func (n *Node) openSupervision() (err error) {
 		Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Replicas: n.replicas, Logger: n.log, Changed: n.wake,
 	})
 	n.monitor, err = nodehealth.New(nodehealth.Options{
-		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock, EtcdFaults: n.etcdFaults,
+		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, Disks: n.disks, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock, EtcdFaults: n.etcdFaults,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
-		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter, StoreProblems: n.tierStore.Problems,
-		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(), Headroom: n.volume.Headroom(), PurgeFailure: n.tierStore.PurgeFailure,
-		OnFull:     func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
-		ProbeStore: n.tierStore.Access,
-		OnSlow:     func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
-		Reclaim:    func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
+		WALDir: c.WALDir, DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter, StoreProblems: n.tierStore.Problems,
+		PurgeFailure: n.tierStore.PurgeFailure,
+		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
+		ProbeStore:   n.tierStore.Access,
+		OnSlow:       func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
+		Reclaim:      func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
 	})
 	n.handover.Attach(n.monitor)
 	return err

@@ -104,6 +104,7 @@ type Group struct {
 	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving
 	wanted    wanted
+	refusal   refusal
 	applied   atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only
 	expiring  uint64        // applied when expireLoop last requested a snapshot; belongs to it
 

@@ -88,10 +88,14 @@ func Open(cfg Config) (_ *Host, err error) {
 		}
 	}
 	if cfg.Store == StoreWAL {
+		var spend func(int64, func() error) error
+		if cfg.Space != nil {
+			spend = cfg.Space.Spend
+		}
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
-			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge,
+			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge, Spend: spend,
 		})
 		if err != nil {
 			return nil, err

@@ -63,6 +63,7 @@ func (h *Host) tend(g *Group, now time.Time, allUp bool) {
 		g.lag.noteCalm(c.term, now)
 	} else {
 		g.noteLag(now)
+		g.releaseRefused()
 	}
 	if quiet && (commit < last || c.told < commit) {
 		g.bringUp(now)

@@ -130,7 +130,9 @@ func (g *Group) screen(cmd any) (answer any) {
 	case *raft.RequestPreVoteRequest:
 		g.vouch(&r.RPCHeader, position{r.LastLogIndex, r.LastLogTerm})
 	case *raft.AppendEntriesRequest:
-		g.skipCovered(r)
+		if g.skipCovered(r); g.lacksSpace(r) {
+			return raftnet.ErrBusy
+		}
 	case *raft.InstallSnapshotRequest:
 		if r.Term >= g.raft.CurrentTerm() && g.holds(r.LastLogIndex, r.LastLogTerm) {
 			return &raft.InstallSnapshotResponse{RPCHeader: g.header(), Term: r.Term, Success: true}

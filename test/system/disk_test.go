@@ -3,6 +3,7 @@
 package system
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -12,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
 
@@ -174,7 +177,7 @@ func TestOneDiskFull(t *testing.T) {
 	t.Logf("node %d is full: leadership moved after %v, longest time without an acknowledgement %v", full, moved.Round(time.Millisecond), l.longestGap(at).Round(time.Millisecond))
 	c.nearlyFull(full)
 
-	// Now without any space: it can't follow for long, and must not matter.
+	// Now without any space: it stops following, and must not matter.
 	disks[full-1].fill(0)
 	more := startSpread(t, c.Kafka, 1)
 	more.add("more", 2, false, false)
@@ -195,4 +198,41 @@ func TestOneDiskFull(t *testing.T) {
 	c.Node(other).MustKill()
 	l.verify(t, c.Kafka)
 	more.verify(t, c.Kafka)
+}
+
+// TestProducerFillsUnequalDisks: with one node down, the leader stops before the other follower's smaller disk is
+// full, and retention alone brings writes back.
+func TestProducerFillsUnequalDisks(t *testing.T) {
+	t.Parallel()
+	if !ownMounts(t) {
+		return
+	}
+	c, disks := onDisks(t, 400*mebi, plain, smallDisk...)
+	c.create("wide", 4)
+	waitFor(t, "replicas in sync", time.Minute, func() bool { return c.allInSync("wide", 3) })
+	disks[1].fill(90 * mebi)
+	c.Node(3).MustKill()
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka[0]), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	produce := func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		return client.ProduceSync(ctx, &kgo.Record{Topic: "wide", Value: make([]byte, mebi/2)}).FirstErr() == nil
+	}
+	waitFor(t, "an acknowledgement", time.Minute, produce)
+	for produce() {
+		if free := disks[1].free(); free < 32*mebi {
+			t.Fatalf("records are accepted with %d bytes free on the follower", free)
+		}
+	}
+	if says := c.page(2, "/readyz"); !strings.Contains(says, "nearly full") {
+		t.Fatalf("records are refused, and node 2 says %q", says)
+	}
+	if _, err := kadm.NewClient(client).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}, "wide"); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "an acknowledgement after retention", 2*time.Minute, produce)
 }

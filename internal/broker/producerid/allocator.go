@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -123,6 +124,9 @@ func (p *Allocator) saveLocked() error {
 func (p *Allocator) Take(ctx context.Context) (int64, error) {
 	p.renew(ctx)
 	id, ok, err := p.local()
+	if errors.Is(err, syscall.ENOSPC) {
+		return p.takeUnrecorded(ctx)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -134,12 +138,29 @@ func (p *Allocator) Take(ctx context.Context) (int64, error) {
 		p.mu.Lock()
 		p.addLocked(first)
 		p.mu.Unlock()
-		if id, ok, err = p.local(); err != nil || !ok { // others were quicker with all of it
+		if id, ok, err = p.local(); errors.Is(err, syscall.ENOSPC) {
+			return p.takeUnrecorded(ctx)
+		} else if err != nil || !ok { // others were quicker with all of it
 			return 0, errors.Join(errors.New("the producer ids ran out"), err)
 		}
 	}
 	p.Replenish(ctx)
 	return id, nil
+}
+
+// takeUnrecorded serves from a new block that is never written to disk, so its use needs no record either.
+func (p *Allocator) takeUnrecorded(ctx context.Context) (int64, error) {
+	first, err := p.alloc(ctx, producerChunk)
+	if err != nil {
+		return 0, fmt.Errorf("the disk is full, so producer ids must come from etcd: %w", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if first < p.floor {
+		return 0, errors.New("the producer ids were raised meanwhile")
+	}
+	p.ready = idBlock{first + 1, first + producerChunk}
+	return first, nil
 }
 
 // renew replaces an inherited reserve if etcd answers.

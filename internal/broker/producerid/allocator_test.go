@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/datadir"
@@ -144,4 +145,29 @@ func TestProducerIDFloor(t *testing.T) {
 		t.Errorf("after a lower floor got %d", id)
 	}
 	p.Close()
+}
+
+func TestProducerIDsWithoutInodes(t *testing.T) {
+	fsys, c, given := vfs.NewMem(), &counter{next: 1}, map[int64]bool{}
+	if err := fsys.MkdirAll("d"); err != nil {
+		t.Fatal(err)
+	}
+	var mu sync.Mutex
+	for _, inodes := range []int64{1, 0, 1, 1, 0} {
+		fsys.SetInodes(inodes)
+		p := openIDs(fsys, c)
+		p.alloc = func(ctx context.Context, n int64) (int64, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			return c.alloc(ctx, n)
+		}
+		for range 3 * producerChunk {
+			id, err := p.Take(t.Context())
+			if err != nil || given[id] {
+				t.Fatalf("id %d, given before: %t, %v", id, given[id], err)
+			}
+			given[id] = true
+		}
+		p.Close()
+	}
 }

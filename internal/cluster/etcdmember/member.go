@@ -290,7 +290,7 @@ func (m *Membership) start(state, initial string) error {
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, "1h"
 	// By default etcd keeps its last 5,000 changes in memory, and five log files of 64 MB. A node's
 	// status alone can have 32 KiB, and the member shares the node's memory and volume.
-	cfg.SnapshotCatchUpEntries, cfg.MaxWalFiles = 1000, 2
+	cfg.SnapshotCount, cfg.SnapshotCatchUpEntries, cfg.MaxWalFiles = 1000, 1000, 2
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLog(m.log))
 	cfg.ServiceRegister = func(s *grpc.Server) {
 		m.mu.Lock()

@@ -46,6 +46,8 @@ type Condition struct {
 	NotReady bool `json:"not_ready,omitempty"`
 	// CutOff is set while its Contact is ContactCutOff.
 	CutOff bool `json:"cut_off,omitempty"`
+	// Space is nil from versions that only send the next two fields.
+	Space *Space `json:"space,omitempty"`
 	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.
 	AmpleSpace bool `json:"ample_space,omitempty"`
 	// ScarceSpace is set while its tiered partitions should evict early.

@@ -156,7 +156,7 @@ func nodesOdd(in *Input) (found []Finding) {
 		case n.State == cluster.StateFull:
 			found = append(found, Finding{
 				Kind: "node-full", Severity: Degraded, Nodes: id,
-				What: fmt.Sprintf("the disk of node %d is nearly full: it takes no more records and gives up its leaderships", n.Node.Node),
+				What: fmt.Sprintf("the disk of node %d is nearly full: it takes no more records and gives up its leaderships", n.Node.Node) + in.Conditions[n.Node.Node].Space.details(),
 				Do:   SpaceRemedy(in.View),
 			})
 		case n.SlowDiskMS > 0:

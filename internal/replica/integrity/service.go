@@ -34,7 +34,6 @@ type Options struct {
 	Tiering  *tiering.Service
 	Logger   *slog.Logger
 	Now      func() time.Time
-	DiskFull func() bool
 	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.
 	CheckLogs func() error
 }
@@ -71,7 +70,6 @@ func (in *Service) Run(ctx context.Context) {
 	wg.Go(func() { in.sweepSegments(ctx) })
 	wg.Go(func() { in.repairer.run(ctx) })
 	wg.Go(func() { in.repairer.announce(ctx) })
-	wg.Go(func() { in.removeExpired(ctx) })
 	in.scrubber.run(ctx)
 }
 

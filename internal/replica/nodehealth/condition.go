@@ -105,6 +105,11 @@ func (m *Monitor) followOutages(now time.Time) {
 // hearReport takes in a peer's report.
 func (m *Monitor) hearReport(from int32, msg []byte) ([]byte, error) {
 	_, err := m.slow.hear(from, msg)
+	m.slow.mu.Lock()
+	if s := m.slow.peers[from].Space; s != nil && *s != m.Disks.of(from) {
+		notify(m.Disks.Data.Due)
+	}
+	m.slow.mu.Unlock()
 	if w := m.condition.witness.Load(); w != nil && len(*w) > 0 {
 		m.followOutages(time.Now()) // clients must not be sent to a node that has just died
 	}
@@ -120,8 +125,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(m.Clock.SystemNow())
 	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()
 	own.Erasure = m.lateErasure()
-	own.ScarceSpace = m.space.scarce.Load()
-	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
+	own.SetSpace(m.Disks.of(m.Self))
 	own.Store = m.storeProblems(now)
 	own.StoreAccess = m.measureStoreAccess(own.Store)
 	own.Mirrors = m.MirrorProblems(now)

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -26,12 +27,8 @@ type Options struct {
 	Self             int32
 	FS               vfs.FS
 	DataDir          string
-	MinFreeDisk      int64
 	WALDir           string // empty if the write-ahead log is in DataDir
-	MinFreeWAL       int64  // as MinFreeDisk, for WALDir
-	RecoveryFree     int64  // free bytes below which the coordinators stop writing
-	AmpleFree        int64  // free bytes above which a full node may still follow, however high MinFreeDisk is
-	Headroom         int64  // free bytes above MinFreeDisk below which space is scarce
+	Disks            *Disks
 	SlowDiskRecovery time.Duration
 	SessionTTL       time.Duration
 	Registerer       prometheus.Registerer
@@ -83,8 +80,9 @@ type kafkaServer interface {
 // Monitor measures a node's disk, links and replicas, and exchanges the results with its peers.
 type Monitor struct {
 	Options
-	space     space
-	walSpace  space // of WALDir
+	full      atomic.Bool
+	inFlight  atomic.Int64
+	reportNow chan struct{} // signals a change of space that the peers must know
 	slow      slowDisk
 	lags      lags
 	condition condition
@@ -95,7 +93,7 @@ type Monitor struct {
 // New handles the peers' reports. It is called before the host starts.
 func New(opts Options) (*Monitor, error) {
 	m := &Monitor{Options: opts}
-	m.space.written = make(chan struct{}, 1)
+	m.reportNow = make(chan struct{}, 1)
 	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
 	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }
@@ -106,6 +104,7 @@ func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { m.watchSpace(ctx) })
+	wg.Go(func() { m.removeExpired(ctx) })
 	wg.Go(func() { m.watchSlowDisk(ctx) })
 	m.watchDisk(ctx, server, ledElsewhere)
 }
@@ -122,13 +121,19 @@ func (m *Monitor) SlowDir() string {
 }
 
 // Full says whether the node takes no records for lack of space.
-func (m *Monitor) Full() bool { return m.space.full.Load() || m.walSpace.full.Load() }
+func (m *Monitor) Full() bool { return m.full.Load() }
 
 // FreeBytes is the free space at the last check.
-func (m *Monitor) FreeBytes() int64 { return m.space.free.Load() }
+func (m *Monitor) FreeBytes() int64 { return m.Disks.Data.State().Free }
 
-// Room is how many bytes of replicas the node could take.
-func (m *Monitor) Room() int64 { return m.space.room(m.MinFreeDisk) }
+// Room is how many bytes of replicas the node could take, or 0 if that is unknown.
+func (m *Monitor) Room() int64 {
+	s := m.Disks.Data.State()
+	if s == (diskspace.State{}) {
+		return 0
+	}
+	return cluster.Round(max(s.Free-m.Disks.Data.Below[diskspace.Full], 1))
+}
 
 // SlowMS is what a write takes while the disk is much slower than those of others, and else 0.
 func (m *Monitor) SlowMS() int64 { return m.slow.milliseconds() }

@@ -194,11 +194,18 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 	var (
 		judge   = slowJudge{recovery: m.SlowDiskRecovery}
 		written []uint64 // since the start, at each of the last checks
+		own     diskReport
 	)
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.reportNow:
+			if own.Space != nil { // the rest has been measured
+				own.SetSpace(m.Disks.of(m.Self))
+				m.sendReport(own)
+			}
+			continue
 		case <-tick.C:
 		}
 		m.Watchdog.Beat("disk speed", watchdog.Timeout)
@@ -206,7 +213,7 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		lat := m.Host.CommitLatency(now.Add(-slowWindow))
 		written = append(written, m.Host.WrittenBytes())
 		written = written[max(0, len(written)-1-int(slowWindow/slowCheck)):]
-		own := diskReport{Commits: lat.Commits, Median: int64(lat.Median), Bytes: int64(written[len(written)-1] - written[0])}
+		own = diskReport{Commits: lat.Commits, Median: int64(lat.Median), Bytes: int64(written[len(written)-1] - written[0])}
 		m.slow.median.Store(own.Median)
 		nodes := m.Peers.Peers()
 		changed, others := judge.look(now, own, m.slow.fresh(now), len(nodes)+1)
@@ -220,17 +227,21 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		}
 		own.Condition = m.measureCondition(now, write)
 		m.measureLags(now)
-		for _, peer := range nodes {
-			own.Behind = 0
-			if b := m.lags.of(peer).behind; b >= leastLag {
-				own.Behind = b.Milliseconds()
-			}
-			msg, err := cluster.Encode(own)
-			if err != nil {
-				panic(fmt.Sprintf("BUG: encode a report: %v", err)) // plain numbers
-			}
-			m.Host.Net().Send(peer, peers.KindDisk, msg)
+		m.sendReport(own)
+	}
+}
+
+func (m *Monitor) sendReport(own diskReport) {
+	for _, peer := range m.Peers.Peers() {
+		own.Behind = 0
+		if b := m.lags.of(peer).behind; b >= leastLag {
+			own.Behind = b.Milliseconds()
 		}
+		msg, err := cluster.Encode(own)
+		if err != nil {
+			panic(fmt.Sprintf("BUG: encode a report: %v", err)) // plain numbers
+		}
+		m.Host.Net().Send(peer, peers.KindDisk, msg)
 	}
 }
 

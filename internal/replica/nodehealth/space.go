@@ -1,8 +1,12 @@
 package nodehealth
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,71 +21,62 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// space watches what is left of the data directory's file system. Below
-// Config.MinFreeDisk the node takes no more records from clients, long before
-// the write-ahead log itself is short of space: it goes on to vote, to follow
-// and to serve reads, and retention can make room.
-type space struct {
-	free      atomic.Int64
-	full      atomic.Bool
-	fullNodes atomic.Pointer[[]int32] // according to etcd; nil if there are none
-	written   chan struct{}           // signals writes close to the threshold
-
-	scarce      atomic.Bool             // see Options.Headroom
-	scarceNodes atomic.Pointer[[]int32] // according to the peers' reports
-}
-
 const (
-	spaceCheck = time.Second
-	// Within closeToFull bytes of the threshold, clients could fill the disk between two checks. Their writes
-	// then cause a check every busySpaceCheck.
-	closeToFull    = 1 << 30
-	busySpaceCheck = 10 * time.Millisecond
+	// The disks are measured every spaceCheck, and at most every busySpaceCheck when the ledger asks for it.
+	spaceCheck, busySpaceCheck = time.Second, 10 * time.Millisecond
+	// A follower that lags by more than followsWithin does not count as one with room.
+	followsWithin = 5 * time.Second
 )
 
 // ErrDiskFull is what clients get: they look for another leader and try again.
 var ErrDiskFull = kafka.Errorf(kerr.KafkaStorageError, "the node's disk is nearly full and takes no more records; try again")
 
-// check returns whether full has changed. It recovers a quarter above the
-// threshold, so that it does not flap.
-func (s *space) check(free uint64, least int64) (changed bool) {
-	s.free.Store(int64(min(free, 1<<62)))
-	switch full := s.full.Load(); {
-	case !full && s.free.Load() < least:
-		s.full.Store(true)
-		return true
-	case full && s.free.Load() >= least+least/4:
-		s.full.Store(false)
-		return true
-	}
-	return false
+// Disks holds a node's ledgers and what it knows of its peers' ledgers. It implements replication.Space.
+type Disks struct {
+	Self      int32
+	Data, WAL *diskspace.Ledger // WAL is nil without --wal-dir
+
+	short atomic.Pointer[map[int32]health.Space] // the nodes whose space is not ample; nil if there are none
 }
 
-// room is cluster.Node.Room.
-func (s *space) room(least int64) int64 {
-	free := s.free.Load()
-	if free == 0 {
-		return 0
+func (d *Disks) of(node int32) health.Space {
+	if short := d.short.Load(); short != nil {
+		return (*short)[node]
 	}
-	return cluster.Round(max(free-max(least, 0), 1))
+	return health.Space{}
+}
+
+// Critical implements replication.Space.
+func (d *Disks) Critical(node int32) bool { return d.of(node).Level >= diskspace.Critical }
+
+// Spend implements replication.Space.
+func (d *Disks) Spend(bytes int64, write func() error) error {
+	return cmp.Or(d.WAL, d.Data).Spend(bytes, write)
 }
 
 // watchSpace checks the space until ctx ends.
 func (m *Monitor) watchSpace(ctx context.Context) {
 	tick := time.NewTicker(spaceCheck)
 	defer tick.Stop()
+	var reported health.Space
 	for {
-		m.checkSpace()
-		m.findFullNodes()
+		own := m.checkSpace()
+		m.collectSpace(own)
+		if own.Level != reported.Level || own.Spare < reported.Spare/4*3 {
+			reported = own
+			notify(m.reportNow)
+		}
+		reported.Spare = max(reported.Spare, own.Spare)
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.space.written:
+		case <-m.Disks.Data.Due:
 			_ = pace.Sleep(ctx, busySpaceCheck) // the loop looks at ctx
 		case <-tick.C:
-			m.findScarceNodes()
 			if m.Full() {
 				m.Reclaim()
 			}
@@ -89,101 +84,131 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 	}
 }
 
-func (m *Monitor) checkSpace() {
-	free, err := m.FS.Free(m.DataDir)
-	if err != nil {
-		m.Logger.Debug("free space can't be seen", "dir", m.DataDir, "err", err)
-		return
+// removeExpired frees what needs no snapshot while the disk has no room for one, until ctx ends.
+func (m *Monitor) removeExpired(ctx context.Context) {
+	for pace.Sleep(ctx, 2*spaceCheck) == nil {
+		if m.Disks.Data.State().Starved {
+			for _, p := range m.Replicas.Partitions() {
+				_ = p.Partition.Storage().RemoveExpired(0) // the next round tries again
+			}
+		}
 	}
-	wasFull := m.Full()
-	if m.WALDir != "" {
-		m.checkWALSpace()
+}
+
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	changed := m.space.check(free, m.MinFreeDisk)
-	m.space.scarce.Store(m.FreeBytes()-m.Headroom < max(m.MinFreeDisk, 0))
-	m.Host.SetTight(m.Full())
-	if m.EtcdState != nil && free < datadir.EtcdFree {
+}
+
+// checkSpace measures this node's volumes, and acts on the result.
+func (m *Monitor) checkSpace() health.Space {
+	data, wal := m.Disks.Data.Measure(), m.Disks.WAL.Measure()
+	err := m.SpaceError()
+	m.Host.SetTight(err != nil)
+	if data.Starved || m.EtcdState != nil && data.Free < datadir.EtcdFree {
 		m.Host.ReleaseReserve()
 	}
-	if changed && m.space.full.Load() {
-		m.Logger.Error("the disk is nearly full; refusing records", "do", health.SpaceRemedy(m.Store.View()),
-			"dir", m.DataDir, "free_bytes", free, "min_free_disk", m.MinFreeDisk)
-	} else if changed && !m.Full() {
-		m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", free)
-	}
-	if full := m.Full(); full != wasFull {
+	if full := err != nil; m.full.Swap(full) != full {
+		if full {
+			m.Logger.Error("refusing records", "err", err, "do", health.SpaceRemedy(m.Store.View()))
+		} else {
+			m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", data.Free)
+		}
 		m.OnFull(full)
 	}
+	spare := max(data.Available-m.Disks.Data.Below[diskspace.Critical], 0)
+	return health.Space{Level: max(data.Level, wal.Level), Spare: spare, FewInodes: data.FewInodes || wal.FewInodes}
 }
 
-// findFullNodes notes which other nodes are full. Without etcd none counts as full, because its recovery would go unseen.
-func (m *Monitor) findFullNodes() {
-	var full []int32
-	for id, n := range m.Store.View().Nodes {
-		if n.State == cluster.StateFull && id != m.Self && !m.Conditions()[id].AmpleSpace {
-			full = append(full, id)
+// collectSpace notes which nodes are short of space. etcd speaks for a peer that reports no level, but only
+// while it is reachable: otherwise the peer's recovery would go unseen.
+func (m *Monitor) collectSpace(own health.Space) {
+	short, reports := map[int32]health.Space{m.Self: own}, m.slow.conditions(time.Now())
+	for _, id := range m.Peers.Peers() {
+		switch c := reports[id]; {
+		case c.Space != nil:
+			short[id] = *c.Space
+		case m.Store.View().Nodes[id].State == cluster.StateFull && !c.AmpleSpace && m.Store.Connected():
+			short[id] = health.Space{Level: diskspace.Low}
+		case c.ScarceSpace:
+			short[id] = health.Space{Level: diskspace.Scarce, Spare: math.MaxInt64}
+		}
+		if short[id].Level < m.Disks.of(id).Level {
+			m.Host.RetryFollowers()
 		}
 	}
-	if len(full) > 0 && m.Store.Connected() {
-		m.space.fullNodes.Store(&full)
+	maps.DeleteFunc(short, func(_ int32, s health.Space) bool { return s.Level == diskspace.Ample })
+	if len(short) == 0 {
+		m.Disks.short.Store(nil)
 	} else {
-		m.space.fullNodes.Store(nil)
+		m.Disks.short.Store(&short)
 	}
 }
 
-func (m *Monitor) findScarceNodes() {
-	var scarce []int32
-	for id, c := range m.slow.conditions(time.Now()) {
-		if c.ScarceSpace {
-			scarce = append(scarce, id)
-		}
+// InFlight adds to the bytes of records that the leaders here have accepted and not applied yet.
+func (m *Monitor) InFlight(bytes int) { m.inFlight.Add(int64(bytes)) }
+
+// Space describes the disks of a raft group's voters to its leader here, before a write. It does not block.
+func (m *Monitor) Space(g *replication.Group) partition.Space {
+	if m.Disks.short.Load() == nil || g == nil {
+		return partition.Space{}
 	}
-	m.space.scarceNodes.Store(&scarce)
+	voters, _ := g.Members()
+	replicas := make([]cluster.Replica, 0, 5)
+	for _, id := range voters {
+		node, _ := m.Peers.NodeOf(id)
+		replicas = append(replicas, cluster.Replica{ID: id, Node: node})
+	}
+	return m.Disks.judge(replicas, m.inFlight.Load(), func() []uint64 { return g.InSync(followsWithin, func(uint64) bool { return true }) })
 }
 
-// Space describes the disks of a partition's replicas to its leader here, before a write. It does not block.
-func (m *Monitor) Space(topic string, index int32) partition.Space {
-	full, free := m.Full(), m.FreeBytes()
-	if m.MinFreeDisk > 0 && free-m.MinFreeDisk < closeToFull {
-		select {
-		case m.space.written <- struct{}{}:
-		default:
+// judge is Monitor.Space. inSync returns nil unless this node leads.
+func (d *Disks) judge(replicas []cluster.Replica, inFlight int64, inSync func() []uint64) partition.Space {
+	hasRoom := func(s health.Space) bool { // other leaders have records in flight too
+		return s.Level == diskspace.Ample || s.Level < diskspace.Low && inFlight <= s.Spare/2
+	}
+	own := d.of(d.Self)
+	worst, allHaveRoom := own.Level, hasRoom(own)
+	for _, r := range replicas {
+		worst, allHaveRoom = max(worst, d.of(r.Node).Level), allHaveRoom && hasRoom(d.of(r.Node))
+	}
+	s := partition.Space{Scarce: worst >= diskspace.Scarce, Low: worst >= diskspace.Low || own.Level >= diskspace.Full}
+	if allHaveRoom {
+		return s
+	}
+	if following := inSync(); following != nil {
+		noMajority := func(ok func(health.Space) bool) bool {
+			short, absent := 0, 0
+			for _, r := range replicas {
+				if !ok(d.of(r.Node)) {
+					short++
+				} else if !slices.Contains(following, r.ID) {
+					absent++
+				}
+			}
+			return !ok(own) || short > 0 && 2*(short+absent) >= len(replicas)
 		}
-	}
-	s := partition.Space{Scarce: m.space.scarce.Load(), Low: full, Exhausted: full && free < m.RecoveryFree}
-	replicas := func() []cluster.Replica {
-		return m.Store.View().Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: index}).Replicas
-	}
-	if others := m.space.scarceNodes.Load(); !s.Scarce && others != nil && len(*others) > 0 {
-		s.Scarce, _ = onFullNodes(replicas(), *others)
-	}
-	if others := m.space.fullNodes.Load(); others != nil {
-		some, half := onFullNodes(replicas(), *others)
-		s.Low, s.NoMajority = full || some, half
+		s.NoMajority = noMajority(hasRoom)
+		s.Exhausted = noMajority(func(s health.Space) bool { return s.Level < diskspace.Exhausted })
 	}
 	return s
 }
 
-// onFullNodes reports whether any, and whether at least half, of the replicas are on the full nodes.
-func onFullNodes(replicas []cluster.Replica, full []int32) (some, half bool) {
-	count := 0
-	for _, r := range replicas {
-		if slices.Contains(full, r.Node) {
-			count++
-		}
-	}
-	return count > 0, count > 0 && 2*count >= len(replicas)
-}
-
 // SpaceError says why the node is not ready, or nil.
 func (m *Monitor) SpaceError() error {
-	if m.walSpace.full.Load() {
-		return fmt.Errorf("the disk of --wal-dir is nearly full: %d bytes are free, and the log needs %d", m.walFreeBytes(), m.MinFreeWAL)
+	switch data, wal := m.Disks.Data.State(), m.Disks.WAL.State(); {
+	case data.FewInodes || wal.FewInodes:
+		return errors.New("the disk is nearly full: too few inodes are free, see df -i")
+	case wal.Level >= diskspace.Full:
+		return fmt.Errorf("the disk of --wal-dir is nearly full: %d bytes are free, and the log needs %d; free space there, or lower --wal-size-limit", wal.Free, m.Disks.WAL.Below[diskspace.Full])
+	case data.Starved:
+		return fmt.Errorf("the disk is nearly full or over its quota: writes find no space, with %d bytes free", data.Free)
+	case data.Level >= diskspace.Full:
+		return fmt.Errorf("the disk is nearly full: %d bytes are free, --min-free-disk is %d", data.Available, m.Disks.Data.Below[diskspace.Full])
 	}
-	if !m.space.full.Load() {
-		return nil
-	}
-	return fmt.Errorf("the disk is nearly full: %d bytes are free, --min-free-disk is %d", m.space.free.Load(), m.MinFreeDisk)
+	return nil
 }
 
 // registerSpace adds the metrics of the disk.
@@ -191,10 +216,10 @@ func (m *Monitor) registerSpace() error {
 	gauges := []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "raftsman_disk_free_bytes", Help: "Bytes free in the file system of the data directory."},
-			func() float64 { return float64(m.space.free.Load()) }),
+			func() float64 { return float64(m.FreeBytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "raftsman_disk_wal_free_bytes", Help: "Bytes free in the file system of the write-ahead log."},
-			func() float64 { return float64(m.walFreeBytes()) }),
+			func() float64 { return float64(cmp.Or(m.Disks.WAL, m.Disks.Data).State().Free) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "raftsman_disk_full", Help: "1 while less than --min-free-disk is free, or the disk of --wal-dir is nearly full, and no records are taken."},
 			func() float64 {

@@ -4,47 +4,37 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
-func TestSpaceThreshold(t *testing.T) {
-	var s space
-	for i, step := range []struct {
-		free          uint64
-		changed, full bool
+func TestLeaderNeedsAMajorityWithRoom(t *testing.T) {
+	type short = map[int32]health.Space
+	replicas, all := []cluster.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 3}}, []uint64{1, 2, 3}
+	low, exhausted := health.Space{Level: diskspace.Low}, health.Space{Level: diskspace.Exhausted}
+	full, closing := health.Space{Level: diskspace.Full, Spare: 200}, health.Space{Level: diskspace.Scarce, Spare: 199}
+	takes, refuses := partition.Space{Scarce: true, Low: true}, partition.Space{Scarce: true, Low: true, NoMajority: true}
+	stops := partition.Space{Scarce: true, Low: true, NoMajority: true, Exhausted: true}
+	for name, c := range map[string]struct {
+		short  short
+		inSync []uint64
+		want   partition.Space
 	}{
-		{2000, false, false}, {1000, false, false}, {999, true, true}, {0, false, true},
-		{1000, false, true}, {1249, false, true}, {1250, true, false}, {1001, false, false}, {1 << 63, false, false},
+		"another node":            {short{4: low}, all[:1], partition.Space{}},
+		"one follower":            {short{3: exhausted}, all[:2], takes},
+		"both followers":          {short{2: low, 3: exhausted}, all, refuses},
+		"one low, one down":       {short{2: low}, all[:2], refuses},
+		"one exhausted, one down": {short{2: exhausted}, all[:2], stops},
+		"the leader":              {short{1: exhausted}, all, stops},
+		"not the leader":          {short{2: low, 3: low}, nil, takes},
+		"high --min-free-disk":    {short{2: full, 3: full}, all, partition.Space{Scarce: true}},
+		"too much in flight":      {short{2: closing}, all[:2], partition.Space{Scarce: true, NoMajority: true}},
 	} {
-		if changed := s.check(step.free, 1000); changed != step.changed || s.full.Load() != step.full {
-			t.Errorf("step %d, %d free: changed %v, full %v; want %+v", i, step.free, changed, s.full.Load(), step)
-		}
-	}
-	var unlimited space
-	if unlimited.check(0, -1) {
-		t.Error("a negative threshold counts")
-	}
-}
-
-// TestRoom: what a node says that new replicas may take on its disk. 0 would mean
-// that it does not know.
-func TestRoom(t *testing.T) {
-	for _, c := range []struct {
-		free        uint64
-		least, want int64
-	}{{0, 1000, 0}, {900, 1000, 1}, {1000, 1000, 1}, {1050, 1000, 50}, {124_500, 1000, 120_000}, {5000, -1, 5000}} {
-		var s space
-		s.check(c.free, c.least)
-		if got := s.room(c.least); got != c.want {
-			t.Errorf("%d free, %d to stay free: room %d, want %d", c.free, c.least, got, c.want)
-		}
-	}
-}
-
-func TestOnFullNodes(t *testing.T) {
-	replicas := []cluster.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4}, {Node: 5}}
-	for n, want := range []struct{ some, half bool }{{false, false}, {false, false}, {true, true}, {true, false}, {true, true}, {true, false}} {
-		if some, half := onFullNodes(replicas[:n], []int32{2, 4}); some != want.some || half != want.half {
-			t.Errorf("%d replicas: some %t, half %t, want %+v", n, some, half, want)
+		d := Disks{Self: 1}
+		d.short.Store(&c.short)
+		if got := d.judge(replicas, 100, func() []uint64 { return c.inSync }); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}
 }

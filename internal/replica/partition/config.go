@@ -55,8 +55,8 @@ type Config struct {
 	Stalled func() bool
 	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
-	// Space, if not nil, describes the disks of a partition's replicas. It must not block.
-	Space func(topic string, index int32) Space
+	// Space, if not nil, describes the disks of a partition's replicas. It must not block. g may be nil.
+	Space func(g *replication.Group) Space
 	// Remote may be nil if the partition is never tiered.
 	Remote RemoteStorage
 	// Adoptions, if not nil, are carried out by SettleSolo and SettleShard.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // TestGather checks when batches are proposed that arrive while entries are in flight.
@@ -152,7 +154,7 @@ func TestQueueIsBounded(t *testing.T) {
 	e.prints(true, true)(p.Append(marker, func(AppendResult) {}) == nil, drain(q.ready)) // nor does a Solo's
 	q.accept(false)
 	q.accept(true)
-	p.cfg.Space = func(string, int32) Space { return Space{NoMajority: true} }
+	p.cfg.Space = func(*replication.Group) Space { return Space{NoMajority: true} }
 	e.is(enqueue(Write{Batch: batchOf(t, 1)}), ErrStorage)
 	e.prints(nil, 1)(enqueue(marker), len(takeBatches(q)))
 }

@@ -40,7 +40,7 @@ func TestMaintenanceFollowsTheSettings(t *testing.T) {
 	f := func(s Settings, low bool, want ...string) {
 		t.Helper()
 		r.p.SetSettings(s)
-		r.p.cfg.Space = func(string, int32) Space { return Space{Low: low} }
+		r.p.cfg.Space = func(*replication.Group) Space { return Space{Low: low} }
 		r.prints(want)(r.due())
 	}
 	keepNothing := Settings{CleanupDelete: true, RetentionTime: -1}

@@ -39,6 +39,9 @@ func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fe
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
 	s.stagedIndex = 0
+	for _, one := range m.Partitions {
+		s.stager.makeRoom(s.partitions.Load().bySlot[one.Slot], one.Manifest.Log.Start)
+	}
 	s.applyMu.Lock()
 	live, err := s.Partitions(), s.broken
 	s.applyMu.Unlock()

@@ -189,7 +189,7 @@ func (d *disk) powerOn() {
 	if d.journal = (&journal{FS: d.mem}); d.noLinks {
 		d.journal.FS = struct{ vfs.FS }{d.mem}
 	}
-	d.tails = seglog.NewWriter(seglog.WriterOptions{TailBytes: 4 << 20, ChunkBytes: 4 << 10, MinFree: -1})
+	d.tails = seglog.NewWriter(seglog.WriterOptions{TailBytes: 4 << 20, ChunkBytes: 4 << 10})
 }
 
 func (d *disk) cut(rnd *rand.Rand, replicas ...*shardReplica) {

@@ -15,24 +15,24 @@ type Space struct {
 	Scarce bool
 	// Low: some replica's disk is nearly full.
 	Low bool
-	// NoMajority: the replicas with room are no majority. More records would fill the others' disks
+	// NoMajority: the in-sync replicas with room are no majority. More records would fill the others' disks
 	// completely, and then not even retention could be committed.
 	NoMajority bool
-	// Exhausted: what is left of this node's disk is needed for freeing space.
+	// Exhausted: what is left of this node's disk, or of too many others, is needed for freeing space.
 	Exhausted bool
 }
 
 var (
-	errNoMajorityWithSpace = fmt.Errorf("%w: the disks of too many replicas are nearly full; raftsman cluster health says how to free space", ErrStorage)
+	errNoMajorityWithSpace = fmt.Errorf("%w: the disks of too many replicas are nearly full or unavailable; raftsman cluster health says how to free space", ErrStorage)
 	// errExhausted is an ErrBusy, which tells a coordinator that nothing was stored.
-	errExhausted = fmt.Errorf("%w: the node's disk is full", ErrBusy)
+	errExhausted = fmt.Errorf("%w: the disks are full", ErrBusy)
 )
 
 func (p *Partition) space() Space {
 	if p.cfg.Space == nil {
 		return Space{}
 	}
-	return p.cfg.Space(p.cfg.Topic, p.cfg.Index)
+	return p.cfg.Space(p.group.opened())
 }
 
 // admit refuses a write that would use up the space for recovery. Writes without records and the coordinators'
@@ -84,18 +84,14 @@ func (s Space) sealsEarly(log *seglog.Log, settings Settings, age time.Duration)
 }
 
 // RemoveExpired removes segments below the log start at once, for a disk that may have no room for a
-// snapshot. A full follower cannot store the entry that raises its log start, so leaderStart returns the
+// snapshot. A full follower cannot store the entry that raises its log start, so leaderStart is the
 // leader's, or 0.
-func (s Storage) RemoveExpired(leaderStart func() int64) error {
+func (s Storage) RemoveExpired(leaderStart int64) error {
 	s.p.mu.Lock() // not applyMu: an apply may be waiting for space
 	log := s.p.log
 	s.p.mu.Unlock()
 	if log == nil || s.p.left() || s.p.cfg.level() < featurelevel.Merges {
 		return nil
 	}
-	start := log.Start()
-	if log.Segments() > 1 {
-		start = max(start, leaderStart())
-	}
-	return log.RemoveExpired(start)
+	return log.RemoveExpired(max(log.Start(), leaderStart))
 }

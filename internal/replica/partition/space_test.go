@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 func TestSpaceAdmits(t *testing.T) {
@@ -46,7 +47,7 @@ func TestSpaceAdmits(t *testing.T) {
 
 func TestRestoreNeedsAMajorityWithSpace(t *testing.T) {
 	p := newTransactor(t).p
-	p.cfg.Space = func(string, int32) Space { return Space{Low: true, NoMajority: true} }
+	p.cfg.Space = func(*replication.Group) Space { return Space{Low: true, NoMajority: true} }
 	if err := p.Restorer().Fill(1, batchOf(t, 1), 1<<20); !errors.Is(err, errNoMajorityWithSpace) {
 		t.Error(err)
 	}
@@ -57,7 +58,7 @@ func TestRestoreNeedsAMajorityWithSpace(t *testing.T) {
 func lowOnSpace(t *testing.T, s Settings) (r *transactor, maintain func(after time.Duration)) {
 	r = newTransactor(t)
 	r.p.SetSettings(s)
-	r.p.cfg.Space = func(string, int32) Space { return Space{Low: true} }
+	r.p.cfg.Space = func(*replication.Group) Space { return Space{Low: true} }
 	r.p.cfg.Now = func() time.Time { return time.UnixMilli(r.now) }
 	return r, func(after time.Duration) {
 		r.now += after.Milliseconds()
@@ -119,7 +120,7 @@ func TestStartMarkersFollowFeatureLevel(t *testing.T) {
 	persist(t, r.p)
 	for _, level := range []int{featurelevel.Shards, featurelevel.Merges} {
 		r.p.cfg.Level = func() int { return level }
-		err := r.p.Storage().RemoveExpired(func() int64 { return r.p.next })
+		err := r.p.Storage().RemoveExpired(r.p.next)
 		if removed := r.p.log.Start() > 0; err != nil || removed != (level == featurelevel.Merges) {
 			t.Errorf("level %d: removed %t, %v", level, removed, err)
 		}

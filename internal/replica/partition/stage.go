@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -55,13 +56,13 @@ type stageTarget struct {
 // call resumes where this one stopped.
 func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
 	s.complete = nil
-	pins, byDir, goals, err := pinLive(live)
+	pins, byDir, goals, err := pinLive(live, targets)
 	if err != nil { // keep the staged files: after a failed install, a durable manifest needs them
 		s.unpin(pins)
 		return err
 	}
 	if err = seglog.SyncAll(goals); err == nil {
-		err = s.fetchAll(ctx, byDir, targets, fetch, progress)
+		err = s.fetchAll(ctx, live, byDir, targets, fetch, progress)
 	}
 	if err == nil {
 		pins, s.pins = s.pins, pins // the new pins replace those of an earlier transfer
@@ -70,7 +71,7 @@ func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTa
 		return nil
 	}
 	// Give the space back, or several replicas may fill the disk and none finish.
-	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) {
+	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, diskspace.ErrPromised) {
 		for _, t := range targets {
 			err = errors.Join(err, s.cfg.Segments.FS.RemoveAll(stagedDir(t.dir)))
 		}
@@ -81,12 +82,19 @@ func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTa
 }
 
 // pinLive pins the partitions' segments, and returns the goals that make them durable. It fails if a
-// partition is broken. The caller closes the pins, also after an error.
-func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, goals []seglog.Goal, err error) {
+// partition is broken. The caller closes the pins, also after an error. It skips a partition whose
+// records have all expired, because a full disk may have no room to make those durable.
+func pinLive(live []*Partition, targets []stageTarget) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, goals []seglog.Goal, err error) {
 	byDir = make(map[string]*seglog.Pin)
+	first := make(map[string]int64, len(targets))
+	for _, t := range targets {
+		if first[t.dir] = t.log.Start; len(t.log.Segments) > 0 {
+			first[t.dir] = min(t.log.Start, t.log.Segments[0].Base)
+		}
+	}
 	for _, p := range live {
 		p.applyMu.Lock()
-		if err = p.broken; err == nil && p.log != nil {
+		if err = p.broken; err == nil && p.log != nil && (p.next == 0 || p.next > first[p.cfg.Dir]) {
 			pin := p.log.Pin()
 			pins, byDir[p.cfg.Dir] = append(pins, pin), pin
 			goals = append(goals, seglog.Goal{Log: p.log, State: pin.State()})
@@ -99,8 +107,14 @@ func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pi
 	return pins, byDir, goals, err
 }
 
-func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
-	var mu sync.Mutex // guards done and complete
+func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
+	ledger := s.cfg.Segments.Writer.Ledger()
+	promised, frees := s.cost(partitions, targets)
+	if err := ledger.Promise(promised, frees); err != nil {
+		return err
+	}
+	defer func() { ledger.Owe(-promised) }()
+	var mu sync.Mutex // guards promised, done and complete
 	var done, total int64
 	complete := make(map[string][]seglog.SegmentInfo)
 	for _, t := range targets {
@@ -116,6 +130,11 @@ func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targ
 			if err := ctx.Err(); err != nil {
 				return 0, err
 			}
+			mu.Lock()
+			settled := min(promised, int64(len(b)))
+			promised -= settled
+			mu.Unlock()
+			defer ledger.Owe(-settled)
 			return fetch(t.file(base), b, off)
 		}
 		var reported int64
@@ -148,7 +167,7 @@ func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targ
 }
 
 // fetchOne fetches one partition's segments. live is true if its log now holds them all, and no
-// staging directory is needed. pin is nil for a new partition.
+// staging directory is needed. pin is nil for a new or expired partition.
 func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (live bool, err error) {
 	if t.inPlace && pin != nil {
 		if slices.Equal(pin.State().Segments, t.log.Segments) {

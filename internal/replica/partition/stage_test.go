@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -118,7 +119,8 @@ func TestStagedSegmentsStay(t *testing.T) {
 // TestStagingOnAFullDisk: a follower that runs out of space removes its staged files, and fetches
 // nothing until all of them fit.
 func TestStagingOnAFullDisk(t *testing.T) {
-	w := seglog.NewWriter(seglog.WriterOptions{})
+	ledger := new(diskspace.Ledger)
+	w := seglog.NewWriter(seglog.WriterOptions{Ledger: ledger})
 	defer w.Close()
 	leader, follower := openMachine(t, w), openMachine(t, w)
 	for i := range int32(60) {
@@ -131,6 +133,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 	}
 	defer source.Close()
 	disk, fetched := follower.cfg.Segments.FS.(*vfs.Mem), 0
+	ledger.FS = disk
 	fetch := func(file int64, b []byte, off int64) (int, error) {
 		if fetched++; fetched == 3 { // other replicas have filled the disk
 			disk.SetCapacity(disk.Used())
@@ -271,7 +274,8 @@ func TestBrokenReplicaStops(t *testing.T) {
 // TestStagingWaitsForAnother: a follower keeps its staged files while the space that it needs is only
 // reserved by another transfer.
 func TestStagingWaitsForAnother(t *testing.T) {
-	w := seglog.NewWriter(seglog.WriterOptions{})
+	ledger := new(diskspace.Ledger)
+	w := seglog.NewWriter(seglog.WriterOptions{Ledger: ledger})
 	defer w.Close()
 	leader, first, second := openMachine(t, w), openMachine(t, w), openMachine(t, w)
 	for i := range int32(60) {
@@ -284,6 +288,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 	}
 	defer source.Close()
 	disk, errCut, fetched := first.cfg.Segments.FS.(*vfs.Mem), errors.New("cut off"), 0
+	ledger.FS = disk
 	cut := func(file int64, b []byte, off int64) (int, error) {
 		if fetched++; fetched == 3 {
 			return 0, errCut
@@ -302,7 +307,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 	beside := func(file int64, b []byte, off int64) (int, error) {
 		if !asked {
 			asked = true
-			if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, noProgress); !errors.Is(err, seglog.ErrPromised) {
+			if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, noProgress); !errors.Is(err, diskspace.ErrPromised) {
 				t.Errorf("beside another one: %v", err)
 			}
 			if used := disk.Used(); used < had {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // tiered is a leader with a sealed segment of one record for each timestamp.
@@ -111,7 +112,7 @@ func TestUploadWaitsForFinalBytes(t *testing.T) {
 func TestScarceSpaceSpeedsUpTiering(t *testing.T) {
 	for space, want := range map[Space]bool{{}: false, {Scarce: true}: true, {Low: true}: true} {
 		r := newTiered(t, 10)
-		r.p.cfg.Space = func(string, int32) Space { return space }
+		r.p.cfg.Space = func(*replication.Group) Space { return space }
 		hurries := func() bool { r.due(); return !r.p.group.maintainer.scarceAt.IsZero() }
 		r.prints(false)(hurries())
 		r.apply(command{kind: kindBatches}, recordtest.Encode(t, 0, []recordtest.Record{{Value: make([]byte, smallSegment)}}))

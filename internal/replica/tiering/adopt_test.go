@@ -97,7 +97,7 @@ func TestRecoveryOfAFullFollower(t *testing.T) {
 		r.produce(9, 150)
 		r.await("both objects", func() bool { return r.store.count("marker") > 0 })
 		r.must(r.p.Group().Snapshot())
-		r.must(r.p.Storage().RemoveExpired(func() int64 { return 8 }))
+		r.must(r.p.Storage().RemoveExpired(8))
 		survivor := r.p.Tier().Survivor()
 		r.stop()
 		r.store.set("a", nil)

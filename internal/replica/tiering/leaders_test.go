@@ -88,7 +88,7 @@ func TestRecoveryKeepsTheOnlyCopy(t *testing.T) {
 			r.await("both objects", func() bool { return r.store.count("marker") > 0 })
 			only := r.state().Pending
 			r.must(r.p.Group().Snapshot())
-			r.must(r.p.Storage().RemoveExpired(func() int64 { return only.Base + 8 }))
+			r.must(r.p.Storage().RemoveExpired(only.Base + 8))
 			r.store.set("a", latency(3*time.Second)) // the next upload spans several rounds of maintenance
 			r.restart()
 			r.settle()

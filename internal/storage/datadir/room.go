@@ -16,12 +16,18 @@ func MakeRoomForEtcd(fsys vfs.FS, dir string) error {
 	if _, err := fsys.Stat(vfs.Join(dir, "membership.json")); err != nil {
 		return nil
 	}
-	if free, err := fsys.Free(dir); err != nil || free >= EtcdFree {
-		return nil
-	}
 	lock, err := fsys.Lock(vfs.Join(dir, "LOCK"))
 	if err != nil {
 		return nil
 	}
-	return errors.Join(wal.RemoveReserve(fsys, vfs.Join(dir, "wal")), fsys.RemoveAll(vfs.Join(dir, reserveFile)), lock.Close())
+	for _, name := range []string{"0.tmp", "1.tmp"} { // etcd's empty next log file, which earlier versions gave 64 MB
+		name = vfs.Join(dir, "etcd", "member", "wal", name)
+		if info, statErr := fsys.Stat(name); statErr == nil && info.Size() > 8*EtcdFree {
+			err = errors.Join(err, fsys.Remove(name))
+		}
+	}
+	if free, freeErr := fsys.Free(dir); freeErr == nil && free < EtcdFree {
+		err = errors.Join(err, wal.RemoveReserve(fsys, vfs.Join(dir, "wal")), fsys.RemoveAll(vfs.Join(dir, reserveFile)))
+	}
+	return errors.Join(err, lock.Close())
 }

@@ -24,3 +24,14 @@ func TestMakeRoomForEtcd(t *testing.T) {
 		}
 	}
 }
+
+func TestEtcdsLargeSpareFileIsRemoved(t *testing.T) {
+	const spare = "d/etcd/member/wal/1.tmp"
+	for size, removed := range map[int]bool{1 << 20: false, 9 << 20: true} {
+		mem := vfs.NewMem()
+		must(t, mem.MkdirAll("d/etcd/member/wal"), WriteMark(mem, "d/membership.json", "{}"), vfs.WriteFileAtomic(mem, spare, make([]byte, size)), MakeRoomForEtcd(mem, "d"))
+		if _, err := mem.Stat(spare); (err != nil) != removed {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}

@@ -60,6 +60,7 @@ func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
 	if err == nil {
 		seg.indexLocked(pos, baseOffset, l.interval)
 		seg.bytes += int64(len(batch))
+		l.oweLocked()
 		seg.crc = a.crc
 		seg.maxTime = max(seg.maxTime, b.IndexTimestamp())
 		seg.last = last

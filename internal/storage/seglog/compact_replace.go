@@ -174,7 +174,8 @@ func (w *compactWriter) flush() error {
 	if err := w.c.req.Wait(w.c.ctx, len(w.buf)); err != nil {
 		return err
 	}
-	if err := w.c.log.writeDirect(w.seg, w.buf, w.written); err != nil {
+	write := func() error { return w.c.log.writeDirect(w.seg, w.buf, w.written) }
+	if err := w.c.log.w.ledger.Spend(int64(len(w.buf)), write); err != nil {
 		return w.c.log.failCompact(err)
 	}
 	w.written += int64(len(w.buf))

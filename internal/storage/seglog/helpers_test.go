@@ -42,7 +42,7 @@ func testWriter(t testing.TB, opts WriterOptions) *Writer {
 			t.Errorf("%d chunks of tails were never released", n)
 		}
 		if m := w.tails; !t.Failed() {
-			expect.That(w.writing.Load(), w.room.promised, m.used, m.due, m.waiters.Load(), m.filling.Len(), m.clean.Len(), len(m.memory.all)).Is(t, 0, 0, 0, 0, 0, 0, 0, 0)
+			expect.That(w.writing.Load(), m.used, m.due, m.waiters.Load(), m.filling.Len(), m.clean.Len(), len(m.memory.all)).Is(t, 0, 0, 0, 0, 0, 0, 0)
 		}
 	})
 	return w

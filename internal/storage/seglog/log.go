@@ -106,6 +106,7 @@ type Log struct {
 	unremoved []string   // files of obsolete segments whose removal has failed
 	compacted Compacted
 	unwritten []*segment // not wholly in their file, oldest first
+	owed      int64      // their missing bytes, as the ledger knows them
 
 	checkpoint checkpoint
 	cur        *chunk // of the active segment; where the next batch goes, may be full
@@ -266,6 +267,7 @@ func (l *Log) Close() error {
 	l.dead.Store(&closed)
 	all := append(append([]*segment(nil), l.stale...), l.segs...)
 	l.segs, l.stale, l.unwritten, l.cur = nil, nil, nil, nil
+	l.oweLocked()
 	var chunks []*chunk
 	for _, s := range all {
 		chunks = append(chunks, s.chunks...)

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
-	"slices"
 )
 
 // SetStart raises the log start; a lower offset than it is changes nothing,
@@ -79,6 +78,7 @@ func (l *Log) reap() (err error) {
 			}
 		}
 		l.unwritten = unwritten
+		l.oweLocked()
 	}
 	l.mu.Unlock()
 	for _, s := range gone {
@@ -202,19 +202,6 @@ func (p *Pin) keeps(info SegmentInfo) bool {
 	defer p.log.mu.Unlock()
 	s := x.seg
 	return !s.obsolete && s.named && (s.sealed && s.synced >= s.bytes && s.infoLocked() == info || s.ahead == info && s.bytes <= info.Bytes && info.Bytes > 0)
-}
-
-// frees is how many bytes of the log's segments go when st is installed instead.
-func (p *Pin) frees(st State) (bytes int64) {
-	if p == nil {
-		return 0
-	}
-	for _, info := range p.st.Segments {
-		if !slices.Contains(st.Segments, info) || !p.keeps(info) {
-			bytes += info.Bytes
-		}
-	}
-	return bytes
 }
 
 // Held is the size of the files that exist only because pins hold them, of those that

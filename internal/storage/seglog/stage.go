@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -39,8 +40,7 @@ type Fetch func(base int64, p []byte, off int64) (int, error)
 // What the log behind have (nil: none) has of it is not fetched: sealed segments
 // that are the same stay where they are, which have must go on pinning until
 // Adopt; a prefix of another one is copied. The rest comes through fetch.
-// progress (nil: nobody) is told how many bytes of st are there. An ENOSPC says that
-// the disk has no room for it beside what others are staging and what is to stay free.
+// progress (nil: nobody) is told how many bytes of st are there.
 //
 // It may be called again after an error or crash, for another State too, and
 // goes on where it was: what was completed and verified is listed in a file, what
@@ -49,8 +49,7 @@ type Fetch func(base int64, p []byte, off int64) (int, error)
 // of two States never mix.
 // One call at a time for a dir.
 func (w *Writer) Stage(fsys vfs.FS, dir string, st State, have *Pin, fetch Fetch, progress func(done, total int64)) error {
-	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, progress: progress, room: &w.room}
-	defer func() { s.giveRoom(s.promised) }()
+	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, progress: progress, ledger: w.ledger}
 	if err := s.stage(st); err != nil {
 		return fmt.Errorf("stage segments in %s: %w", dir, err)
 	}
@@ -63,8 +62,7 @@ type stager struct {
 	pin      *Pin // may be nil
 	fetch    Fetch
 	progress func(done, total int64)
-	room     *room // nil where a single segment is fetched: nothing is promised
-	promised int64 // of room, to this staging
+	ledger   *diskspace.Ledger // may be nil
 	buf      []byte
 
 	list        stagedList
@@ -151,10 +149,7 @@ func (s *stager) complete(st State, marker []byte) (bool, error) {
 // take back and little to lose in a crash, and syncing its list would take longer than its data.
 func (s *stager) beginSmall(st State) error {
 	s.list.Next = st.Next
-	if err := s.writeListUnsynced(); err != nil {
-		return err
-	}
-	return s.takeRoom(st)
+	return s.writeListUnsynced()
 }
 
 // begin takes over what an earlier call has left.
@@ -178,10 +173,7 @@ func (s *stager) begin(st State) (err error) {
 	if err := s.writeList(); err != nil {
 		return err
 	}
-	if err := cutStaged(s.fs, s.dir, st); err != nil {
-		return err
-	}
-	return s.takeRoom(st)
+	return cutStaged(s.fs, s.dir, st)
 }
 
 // Staged returns nil if Adopt of st would find all that it needs, and an

@@ -55,12 +55,7 @@ func (l *Log) writeEnd(f endFile, have, want SegmentInfo, fetch Fetch) (bool, er
 	if have.Bytes == want.Bytes {
 		return have == want, nil
 	}
-	missing := want.Bytes - have.Bytes
-	if err := l.w.room.take(l.fs, l.dir, missing, 0); err != nil {
-		return false, nil // Stage knows what installing st would free
-	}
-	s := stager{room: &l.w.room, promised: missing, buf: make([]byte, min(missing, stageBytes))}
-	defer func() { s.giveRoom(s.promised) }()
+	s := stager{ledger: l.w.ledger, buf: make([]byte, min(want.Bytes-have.Bytes, stageBytes))}
 	crc, err := s.copy(f, func(b []byte, off int64) (int, error) { return fetch(want.Base, b, off) }, have.Bytes, want.Bytes, have.CRC)
 	if err != nil || crc != want.CRC {
 		return false, err

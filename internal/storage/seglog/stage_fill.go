@@ -58,7 +58,6 @@ func (s *stager) fill(f vfs.File, info SegmentInfo) error {
 		if err := f.Truncate(0); err != nil {
 			return err
 		}
-		s.again(info.Bytes)
 		if crc, err = s.copy(f, remote, 0, info.Bytes, 0); err != nil {
 			return err
 		}
@@ -81,10 +80,10 @@ func (s *stager) copy(dst vfs.File, read func(p []byte, off int64) (int, error),
 			return crc, fmt.Errorf("read at %d: %d of %d bytes", from, n, len(p))
 		}
 		if n > 0 && dst != nil {
-			if _, err := dst.WriteAt(p[:n], from); err != nil {
+			write := func() error { _, err := dst.WriteAt(p[:n], from); return err }
+			if err := s.ledger.Spend(int64(n), write); err != nil {
 				return crc, err
 			}
-			s.giveRoom(int64(n))
 		}
 		crc = crc32.Update(crc, castagnoli, p[:n])
 		from += int64(n)

@@ -72,7 +72,7 @@ func (l *Log) flushLocked(all, detach bool) (more bool, err error) {
 		if !ok {
 			break
 		}
-		if err := l.write(&l.job); err != nil {
+		if err := l.w.ledger.Spend(l.job.to-l.job.from, func() error { return l.write(&l.job) }); err != nil {
 			return false, err
 		}
 		l.mu.Lock()
@@ -125,8 +125,19 @@ func (l *Log) wroteLocked() {
 		}
 	}
 	l.w.written.Add(j.to - j.from)
+	l.oweLocked()
 	clear(j.bufs)
 	clear(j.chunks)
+}
+
+// oweLocked updates the ledger with the bytes that are not in their files yet.
+func (l *Log) oweLocked() {
+	before := l.owed
+	l.owed = 0
+	for _, s := range l.unwritten {
+		l.owed += max(s.bytes-s.written, 0)
+	}
+	l.w.ledger.Owe(l.owed - before)
 }
 
 // detach gives up the chunk of a log that appends nothing now.

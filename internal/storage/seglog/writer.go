@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/lru"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -39,9 +40,8 @@ type WriterOptions struct {
 	// many logs at once become one of the whole file system, where it can do that.
 	FS  vfs.FS
 	Dir string
-	// MinFree is how many bytes of the disk Stage leaves free; half of it if little is
-	// missing.
-	MinFree int64
+	// Ledger is that of the volume. It may be nil.
+	Ledger *diskspace.Ledger
 	// Buffered keeps writes in the page cache instead of going around it.
 	Buffered bool
 }
@@ -90,7 +90,7 @@ type Writer struct {
 	// writeFiles is WriterOptions.WriteFiles.
 	writeFiles int64
 	logger     *slog.Logger
-	room       room
+	ledger     *diskspace.Ledger
 
 	mu       sync.Mutex
 	work     sync.Cond
@@ -109,7 +109,7 @@ type Writer struct {
 func NewWriter(opts WriterOptions) *Writer {
 	opts.setDefaults()
 	w := &Writer{buffered: opts.Buffered, writeFiles: int64(opts.WriteFiles), logger: opts.Logger, stop: make(chan struct{}), syncing: make(chan struct{}, 2*opts.Workers)}
-	w.room.least = opts.MinFree
+	w.ledger = opts.Ledger
 	w.openVolume(opts)
 	w.work.L = &w.mu
 	w.tails = newTails(opts.TailBytes, opts.ChunkBytes, w.relieve)
@@ -162,6 +162,9 @@ func (w *Writer) sync(fsys vfs.FS, r *syncRequest) error {
 	}
 	return w.batch.sync(r, func(run func()) { w.wg.Go(run) })
 }
+
+// Ledger returns WriterOptions.Ledger.
+func (w *Writer) Ledger() *diskspace.Ledger { return w.ledger }
 
 // WriterStats are counters of a Writer.
 type WriterStats struct {

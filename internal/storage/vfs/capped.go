@@ -51,6 +51,9 @@ type cappedFS struct {
 func (f cappedFS) OpenWrite(name string) (File, error) { return f.wrap(f.FS.OpenWrite(name)) }
 func (f cappedFS) Create(name string) (File, error)    { return f.wrap(f.FS.Create(name)) }
 
+// Inodes returns those of the wrapped file system.
+func (f cappedFS) Inodes(dir string) (free, total uint64) { return Inodes(f.FS, dir) }
+
 func (f cappedFS) wrap(file File, err error) (File, error) {
 	if err != nil {
 		return nil, err

@@ -43,6 +43,9 @@ func (c *Counted) Create(name string) (File, error) { return c.wrap(c.FS.Create(
 // Total returns the size of the wrapped file system.
 func (c *Counted) Total(dir string) (uint64, error) { return Total(c.FS, dir) }
 
+// Inodes returns those of the wrapped file system.
+func (c *Counted) Inodes(dir string) (free, total uint64) { return Inodes(c.FS, dir) }
+
 // SyncDir implements FS.
 func (c *Counted) SyncDir(dir string) error {
 	c.count(CallDir, dir)

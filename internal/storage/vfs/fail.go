@@ -134,6 +134,9 @@ func (f *Fail) Lock(name string) (io.Closer, error) {
 	return f.base.Lock(name)
 }
 
+// Inodes returns those of the wrapped file system.
+func (f *Fail) Inodes(dir string) (free, total uint64) { return Inodes(f.base, dir) }
+
 // Free implements FS.
 func (f *Fail) Free(dir string) (uint64, error) {
 	if err := f.check(OpFree, dir); err != nil {

@@ -45,6 +45,7 @@ type Mem struct {
 	armed    int64 // crash when ops reaches it; 0: not armed
 	ops      int64 // writes and syncs so far
 	capacity int64 // 0: unlimited
+	inodes   int64 // 0: unlimited
 	used     int64 // lengths of all linked or open files
 	locks    map[string]bool
 }
@@ -195,6 +196,9 @@ func (m *Mem) Create(name string) (File, error) {
 	if node != nil {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 	}
+	if m.outOfInodesLocked() {
+		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
+	}
 	inode := &memInode{modified: time.Now()}
 	dir.change(memChange{name: base, node: inode})
 	return &memFile{m: m, inode: inode, name: name, life: m.life, write: true}, nil
@@ -288,6 +292,9 @@ func (m *Mem) MkdirAll(name string) error {
 		case *memDir:
 			dir = n
 		case nil:
+			if m.outOfInodesLocked() {
+				return &fs.PathError{Op: "mkdir", Path: name, Err: syscall.ENOSPC}
+			}
 			d := newMemDir()
 			dir.change(memChange{name: p, node: d})
 			dir = d

@@ -160,6 +160,15 @@ func (osFS) Total(dir string) (uint64, error) {
 	return st.Blocks * blockSize(&st), nil
 }
 
+// Inodes returns the free and the total inodes of the file system beneath a directory.
+func (osFS) Inodes(dir string) (free, total uint64) {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) != nil {
+		return 0, 0
+	}
+	return st.Ffree, st.Files
+}
+
 type osFile struct {
 	*os.File
 	uncached *uncached // nil: all goes through the page cache

@@ -42,6 +42,8 @@ type Options struct {
 	// call Log.Expire, and release what that returns. Default: no limit.
 	MaxAge time.Duration
 
+	// Spend, if not nil, runs the allocation of each file, or refuses it with an ENOSPC.
+	Spend func(bytes int64, write func() error) error
 	// OnPressure is called at each new file while the log takes more than half
 	// of SizeLimit, and by appends that wait for room: the owners of the groups
 	// with most live entries should take snapshots soon. It must not block.
@@ -65,6 +67,9 @@ func (o *Options) validate() error {
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Spend == nil {
+		o.Spend = func(_ int64, write func() error) error { return write() }
 	}
 	if o.FileSize == 0 {
 		o.FileSize = 64 << 20

@@ -211,7 +211,7 @@ func (l *Log) allocate(path string, size int64) (*spare, error) {
 		return nil, err
 	}
 	s := &spare{file: f, path: path}
-	if err = f.Preallocate(size); err == nil {
+	if err = l.opts.Spend(size, func() error { return f.Preallocate(size) }); err == nil {
 		err = f.Sync()
 	}
 	if err != nil {

@@ -17,11 +17,21 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
+// reserveOnlyDisk is a tightDisk that gains the space of the write-ahead log's reserve.
+type reserveOnlyDisk struct{ tightDisk }
+
+func (d *reserveOnlyDisk) Free(dir string) (uint64, error) {
+	if _, err := os.Stat(filepath.Join(d.dir, "wal", "reserve.tmp")); err != nil && d.full.Load() {
+		return walFileSize, nil
+	}
+	return d.tightDisk.Free(dir)
+}
+
 // TestRecoveryOfAFullDisk: retention and the deletion of a group free active segments, although the disk has no
 // space but the write-ahead log's reserve.
 func TestRecoveryOfAFullDisk(t *testing.T) {
 	t.Parallel()
-	disk := new(tightDisk)
+	disk := new(reserveOnlyDisk)
 	defer disk.full.Store(false)
 	disk.FS = vfs.NewFail(vfs.OS, func(op vfs.Op, name string) error {
 		if op != vfs.OpWrite || !disk.full.Load() || strings.Contains(name, "/wal/") {

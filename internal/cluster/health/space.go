@@ -1,0 +1,27 @@
+package health
+
+import "github.com/raftsman/raftsman/internal/storage/diskspace"
+
+// Space is what a node reports of its disks. It is zero while space is ample.
+type Space struct {
+	Level diskspace.Level `json:"level,omitempty"`
+	// Spare is how many more bytes the node can take as a follower.
+	Spare     int64 `json:"spare,omitempty"`
+	FewInodes bool  `json:"few_inodes,omitempty"`
+}
+
+// SetSpace also sets the fields that earlier versions read.
+func (c *Condition) SetSpace(s Space) {
+	c.Space, c.ScarceSpace, c.AmpleSpace = &s, s.Level >= diskspace.Scarce, s.Level == diskspace.Full
+}
+
+// details continues the text of a node-full finding. s may be nil.
+func (s *Space) details() (text string) {
+	if s != nil && s.Level >= diskspace.Critical {
+		text = "; its replicas follow only where a majority needs them"
+	}
+	if s != nil && s.FewInodes {
+		text += "; it is short of inodes (df -i), so the number of files counts"
+	}
+	return text
+}
