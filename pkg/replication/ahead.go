@@ -88,6 +88,7 @@ func (l groupLog) StoreLogs(logs []*raft.Log) error {
 	if err := l.group.stable.flush(); err != nil {
 		return err
 	}
+	l.group.owe(logs, 1)
 	if l.group.ahead.may(logs) {
 		return l.group.ahead.log.QueueLogs(logs)
 	}

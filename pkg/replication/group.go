@@ -104,6 +104,7 @@ type Group struct {
 	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving
 	wanted    wanted
+	unapplied unapplied
 	refusal   refusal
 	applied   atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only
 	expiring  uint64        // applied when expireLoop last requested a snapshot; belongs to it
@@ -231,6 +232,7 @@ func (g *Group) isStaging(follower uint64) bool {
 func (g *Group) Close() error {
 	g.closeOnce.Do(func() {
 		g.closeErr = errors.Join(g.stop(), g.store.Close())
+		g.owe(nil, 0)
 		g.setUrgent(false)
 		g.park(false)
 		g.host.remove(g.replica)

@@ -112,6 +112,9 @@ func (l groupLog) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return err
 	}
+	if high >= last {
+		l.group.owe(nil, 0)
+	}
 	if shared, ok := l.LogStore.(sharedStore); ok && low > l.group.end.get().index && high >= last {
 		return shared.Truncate(low, high) // no snapshot covers them, so an append follows that needs room
 	}

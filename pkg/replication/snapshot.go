@@ -327,6 +327,9 @@ func (g *Group) reload(change func(*raft.ReloadableConfig)) error {
 // the group's share of the log if that is less.
 func (g *Group) trailing(s sized) uint64 {
 	if g.host.tight.Load() {
+		if last, err := g.store.LastIndex(); err == nil && s.BytesFrom(last) > leastSnapshot {
+			return 0 // one large entry of each group can pin all files
+		}
 		return g.newestWithin(s, leastSnapshot)
 	}
 	g.host.mu.Lock()

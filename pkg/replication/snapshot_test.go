@@ -52,6 +52,17 @@ func TestWhichSnapshotsAreDue(t *testing.T) {
 	})
 }
 
+func TestTightLogKeepsNoLargeEntry(t *testing.T) {
+	running(t, 1, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		g.host.SetTight(true)
+		h.propose(strings.Repeat("x", 3*leastSnapshot))
+		must(t, g.Snapshot())
+		equal(t, g.logReaches(g.raft.LastIndex()), false)
+		h.propose("next")
+	})
+}
+
 func TestSnapshotsAreTakenInTheBackground(t *testing.T) {
 	running(t, 1, func(t *testing.T, h *hosts) {
 		g := h.lead()

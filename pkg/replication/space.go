@@ -15,11 +15,43 @@ type Space interface {
 	Critical(node int32) bool
 	// Spend calls write, which adds some bytes to the raft store, or returns an error that wraps ENOSPC.
 	Spend(bytes int64, write func() error) error
+	// Owe adds to the bytes of data that are stored and not applied yet. It must not block.
+	Owe(bytes int64)
+}
+
+// unapplied is a replica's share of Space.Owe.
+type unapplied struct {
+	mu    sync.Mutex
+	bytes int64
+	last  uint64 // the newest entry with data
+}
+
+// owe counts entries that are being stored, or with sign -1 those that were applied. Without entries,
+// it forgets all.
+func (g *Group) owe(entries []*raft.Log, sign int64) {
+	if g.host.cfg.Space == nil {
+		return
+	}
+	u := &g.unapplied
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	before := u.bytes
+	for _, l := range entries {
+		if sign > 0 && l.Type == raft.LogCommand && len(l.Data) > 0 && l.Index > u.last {
+			u.bytes, u.last = u.bytes+int64(len(l.Data)), l.Index
+		} else if sign < 0 {
+			u.bytes = max(u.bytes-int64(len(l.Data)), 0)
+		}
+	}
+	if len(entries) == 0 || sign < 0 && entries[len(entries)-1].Index >= u.last {
+		u.bytes, u.last = 0, 0
+	}
+	g.host.cfg.Space.Owe(u.bytes - before)
 }
 
 // A refused entry that is still uncommitted after neededAfter shows that the majority needs this replica.
 // That evidence counts for neededFor.
-const neededAfter, neededFor = 250 * time.Millisecond, time.Second
+const neededAfter, neededFor = 800 * time.Millisecond, time.Second
 
 // refusal is a follower's memory of the entry that it had no space for.
 type refusal struct {

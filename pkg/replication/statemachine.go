@@ -82,6 +82,7 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 		shared.Applied(entries[len(entries)-1].Index)
 		f.group.applied.Store(entries[len(entries)-1].Index)
 	}
+	f.group.owe(entries, -1)
 	f.group.tellReaders()
 	return responses
 }
@@ -109,6 +110,7 @@ func (s ownSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Restore also ends the time in which nothing may be staged.
 func (f fsm) Restore(manifest io.ReadCloser) error {
+	f.group.owe(nil, 0)
 	err := f.StateMachine.Restore(manifest)
 	if leaders := f.group.receiving.installed(); leaders && err != nil {
 		f.group.halt(err)

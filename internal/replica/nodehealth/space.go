@@ -30,6 +30,8 @@ const (
 	spaceCheck, busySpaceCheck = time.Second, 10 * time.Millisecond
 	// A follower that lags by more than followsWithin does not count as one with room.
 	followsWithin = 5 * time.Second
+	// A record in flight is stored twice, and other leaders have some too.
+	inFlightShare = 6
 )
 
 // ErrDiskFull is what clients get: they look for another leader and try again.
@@ -53,9 +55,16 @@ func (d *Disks) of(node int32) health.Space {
 // Critical implements replication.Space.
 func (d *Disks) Critical(node int32) bool { return d.of(node).Level >= diskspace.Critical }
 
-// Spend implements replication.Space.
+// Owe implements replication.Space.
+func (d *Disks) Owe(bytes int64) { d.Data.Owe(bytes) }
+
+// Spend implements replication.Space. The log leaves what is promised: only written segments let it shrink.
 func (d *Disks) Spend(bytes int64, write func() error) error {
-	return cmp.Or(d.WAL, d.Data).Spend(bytes, write)
+	l := cmp.Or(d.WAL, d.Data)
+	if s := l.State(); s.Level >= diskspace.Full && s.Available-l.Floor < bytes {
+		return diskspace.ErrPromised
+	}
+	return l.Spend(bytes, write)
 }
 
 // watchSpace checks the space until ctx ends.
@@ -166,8 +175,8 @@ func (m *Monitor) Space(g *replication.Group) partition.Space {
 
 // judge is Monitor.Space. inSync returns nil unless this node leads.
 func (d *Disks) judge(replicas []cluster.Replica, inFlight int64, inSync func() []uint64) partition.Space {
-	hasRoom := func(s health.Space) bool { // other leaders have records in flight too
-		return s.Level == diskspace.Ample || s.Level < diskspace.Low && inFlight <= s.Spare/2
+	hasRoom := func(s health.Space) bool {
+		return s.Level == diskspace.Ample || s.Level < diskspace.Low && inFlight <= s.Spare/inFlightShare
 	}
 	own := d.of(d.Self)
 	worst, allHaveRoom := own.Level, hasRoom(own)

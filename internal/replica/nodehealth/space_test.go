@@ -13,7 +13,7 @@ func TestLeaderNeedsAMajorityWithRoom(t *testing.T) {
 	type short = map[int32]health.Space
 	replicas, all := []cluster.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}, {Node: 3, ID: 3}}, []uint64{1, 2, 3}
 	low, exhausted := health.Space{Level: diskspace.Low}, health.Space{Level: diskspace.Exhausted}
-	full, closing := health.Space{Level: diskspace.Full, Spare: 200}, health.Space{Level: diskspace.Scarce, Spare: 199}
+	full, closing := health.Space{Level: diskspace.Full, Spare: 600}, health.Space{Level: diskspace.Scarce, Spare: 599}
 	takes, refuses := partition.Space{Scarce: true, Low: true}, partition.Space{Scarce: true, Low: true, NoMajority: true}
 	stops := partition.Space{Scarce: true, Low: true, NoMajority: true, Exhausted: true}
 	for name, c := range map[string]struct {

@@ -89,12 +89,12 @@ func (l *Log) gather(room, credit int64) *request {
 		return nil
 	case l.purgeCopiesLocked(oldest):
 		rate = math.MaxInt64 // it takes no credit
+	case l.tight && oldest.liveBytes <= l.opts.maxRequest()/tightShare:
 	case size > l.opts.forwardAbove():
 		if rate = l.rateLocked(live, credit); rate == 0 {
 			l.tooSmallLocked(live, credit)
 			return nil
 		}
-	case l.tight && oldest.liveBytes <= l.opts.maxRequest()/tightShare:
 	case len(l.files)-i < 4 || l.files[i+1].live > 0 || oldest.liveBytes > l.opts.maxRequest()/aloneShare:
 		return nil
 	}

@@ -296,6 +296,10 @@ func (g *Group) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	if minIndex <= first {
 		g.releaseLocked(min(maxIndex, last))
+		if l.tight { // the release frees no file until it is written, and nothing may follow it
+			l.due = true
+			l.work.Signal()
+		}
 		l.mu.Unlock()
 		return nil
 	}
