@@ -43,7 +43,8 @@ type Config struct {
 	WALDir string
 	// DataDisk stands for the disk of Dir if WALDir is on another one. It may be nil.
 	DataDisk DataDisk
-	// Space lets followers refuse entries before their disk is full. It may be nil.
+	// Space lets followers refuse entries before their disk is full. It may be nil. With it,
+	// WALSizeLimit also decides when the groups of StoreBoltDB take snapshots.
 	Space Space
 	// RefuseLost has Open fail with ErrManifestLost when a group has lost a manifest.
 	// Default: that group can't be opened, and the others can.

@@ -109,6 +109,8 @@ type Group struct {
 	applied   atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only
 	expiring  uint64        // applied when expireLoop last requested a snapshot; belongs to it
 
+	snapshotAt atomic.Int64 // credits.written at the last snapshot; with StoreBoltDB only
+
 	halted    atomic.Pointer[error] // why it has closed itself
 	life      context.Context       // until Close
 	cancel    context.CancelFunc

@@ -140,7 +140,7 @@ func (g *Group) raftConfig() *raft.Config {
 	// from taking them on its own.
 	c.SnapshotInterval = 24 * time.Hour
 	c.SnapshotThreshold = 1 << 60
-	c.TrailingLogs = 1024
+	c.TrailingLogs = boltEntries
 	if g.host.wal == nil {
 		// raft-boltdb does not say how many bytes it holds: raft counts entries.
 		c.SnapshotInterval = 30 * time.Second

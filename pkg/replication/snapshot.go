@@ -231,6 +231,8 @@ func (h *Host) dueSnapshots() []*Group {
 		var bytes int64 // raft itself limits the other stores, by their number of entries
 		if s, ok := g.store.(sized); ok {
 			_, bytes = s.Size()
+		} else if h.cfg.Space != nil {
+			bytes, limit = g.credits.written.Load()-g.snapshotAt.Load(), min(limit, 2*h.logShare())
 		}
 		if bytes > limit || g.replica == pinning || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
@@ -297,6 +299,11 @@ func (g *Group) Snapshot() error {
 		if err := g.keep(g.trailing(s)); err != nil {
 			return err
 		}
+	} else if g.host.cfg.Space != nil {
+		g.snapshotAt.Store(g.credits.written.Load())
+		if err := g.keep(g.boltTrailing()); err != nil {
+			return err
+		}
 	}
 	err := g.raft.Snapshot().Error()
 	g.wanted.taken(err != nil)
@@ -332,10 +339,30 @@ func (g *Group) trailing(s sized) uint64 {
 		}
 		return g.newestWithin(s, leastSnapshot)
 	}
-	g.host.mu.Lock()
-	groups := len(g.host.groups)
-	g.host.mu.Unlock()
-	return g.newestWithin(s, min(g.host.cfg.TrailingBytes, max(g.host.cfg.WALSizeLimit/8/int64(max(groups, 1)), 64<<10)))
+	return g.newestWithin(s, min(g.host.cfg.TrailingBytes, g.host.logShare()))
+}
+
+// logShare is each group's part of an eighth of WALSizeLimit.
+func (h *Host) logShare() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return max(h.cfg.WALSizeLimit/8/int64(max(len(h.groups), 1)), leastSnapshot)
+}
+
+// boltEntries is the most that a boltdb file keeps behind a snapshot.
+const boltEntries = 1024
+
+// boltTrailing is trailing for boltdb. Its files never shrink, so retention could not free a volume that they have filled.
+func (g *Group) boltTrailing() (n uint64) {
+	last, left := g.raft.LastIndex(), min(g.host.cfg.TrailingBytes, g.host.logShare())
+	for ; n < boltEntries && left > 0; n++ {
+		var l raft.Log
+		if g.store.GetLog(last-n, &l) != nil {
+			return boltEntries // all of the log fits
+		}
+		left -= int64(len(l.Data))
+	}
+	return n
 }
 
 // newestWithin is how many of the newest entries fit into so many bytes, at least 1.

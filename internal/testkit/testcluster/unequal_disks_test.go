@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -138,4 +140,28 @@ func TestNodeWithoutInodesIsFull(t *testing.T) {
 	u.write("events", 10)
 	u.disks[0].SetInodes(0)
 	u.inSync("events", 1)
+}
+
+func TestBoltFilesStayBounded(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 1, func(cfg *node.Config) { cfg.RaftStore = node.RaftStoreBoltDB })
+	_, err := s.admin.CreateTopic(t.Context(), 1, 1, nil, "events")
+	mustSucceed(t, err)
+	s.written["events"] = []int{0}
+	rate := time.NewTicker(200 * time.Millisecond)
+	defer rate.Stop()
+	for range 40 {
+		<-rate.C
+		s.write("events", 900)
+	}
+	files, _ := filepath.Glob(filepath.Join(s.dataDir(1), "boltdb", "*.db"))
+	if len(files) == 0 {
+		t.Fatal("no boltdb files")
+	}
+	for _, name := range files {
+		info, err := os.Stat(name)
+		if mustSucceed(t, err); info.Size() > 34<<20 {
+			t.Errorf("%s has %d bytes, as much as all records", name, info.Size())
+		}
+	}
 }
