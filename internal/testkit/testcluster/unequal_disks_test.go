@@ -106,8 +106,9 @@ func TestUnequalDisks(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			reader := u.Client(kgo.ConsumerGroup("first"), kgo.ConsumeTopics("events"), kgo.DisableAutoCommit())
-			mustSucceed(t, reader.PollRecords(ctx, 1).Err())
-			mustSucceed(t, reader.CommitUncommittedOffsets(ctx))
+			testwait.For(t, "a new group to read and commit", func() error { // its coordinator may leave the full node meanwhile
+				return errors.Join(reader.PollRecords(ctx, 1).Err(), reader.CommitUncommittedOffsets(ctx))
+			})
 			reader.Close()
 			u.recovers(c.retention, c.up...)
 		})
