@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/jobs"
@@ -24,7 +25,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 		if s.Open >= 0 {
 			err = m.LoadUndecided(r, s.Open)
 		} else {
-			err = m.Load(r, began)
+			err = m.Load(r, time.UnixMilli(s.Time))
 		}
 		if err == nil {
 			return

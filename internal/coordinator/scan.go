@@ -20,6 +20,7 @@ type Stored struct {
 	Key, Value []byte // a nil value is a tombstone
 	// Open is the producer of the open transaction that has the record, or -1.
 	Open int64
+	Time int64 // when it was written, in Unix ms
 }
 
 // Scan waits until the replica may serve, and visits the log's records in order, without those of
@@ -71,8 +72,8 @@ func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
 			if first, ok := openFrom[b.ProducerID()]; ok && b.Transactional() && b.BaseOffset() >= first {
 				producer = b.ProducerID()
 			}
-			err := record.Records(b, func(offset, _ int64, key, value []byte) bool {
-				visit(Stored{offset, key, value, producer})
+			err := record.Records(b, func(offset, written int64, key, value []byte) bool {
+				visit(Stored{offset, key, value, producer, written})
 				return true
 			})
 			if err != nil {

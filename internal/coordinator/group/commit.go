@@ -141,9 +141,9 @@ func (m *Machine) offers(g *group, req *kmsg.OffsetCommitRequest) []offer {
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			o := offer{place: place{t.Topic, p.Partition}}
-			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), noMetadata, now, expires, t.TopicID}
+			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), false, noMetadata, now, expires, t.TopicID}
 			if req.Version == 1 && p.Timestamp >= 0 {
-				o.at = p.Timestamp
+				o.at, o.postdated = p.Timestamp, p.Timestamp > now
 			}
 			if p.Metadata != nil {
 				o.metadata = interned(*p.Metadata)

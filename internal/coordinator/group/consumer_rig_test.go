@@ -59,11 +59,13 @@ func textOf(s partitionSet) string {
 	return "[" + strings.Join(words, " ") + "]"
 }
 
-func (r *rig) reload() {
+func (r *rig) reload() { r.reloadFrom(r.now) }
+
+func (r *rig) reloadFrom(written time.Time) {
 	r.m, r.flying = New(r.cfg), nil
 	r.m.SetTopics(r.now, r.topics)
 	for _, rec := range r.log {
-		if err := r.m.Load(rec, r.now); err != nil {
+		if err := r.m.Load(rec, written); err != nil {
 			r.Fatal(err)
 		}
 	}

@@ -15,7 +15,7 @@ type sighting struct {
 func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, begins int64) (expired bool) {
 	s, known := last[p]
 	if !known || s.committed != o.committed || s.changed != g.changed {
-		if begins <= m.now.UnixMilli() || m.cfg.Monotonic == nil {
+		if begins <= m.now.UnixMilli() || o.postdated || m.cfg.Monotonic == nil {
 			return false
 		}
 		s = sighting{o.committed, g.changed, m.cfg.Monotonic()}

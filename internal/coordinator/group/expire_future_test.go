@@ -24,7 +24,7 @@ func TestOffsetsFromTheFutureExpire(t *testing.T) {
 	}
 	r.send(mirrored("", 1))
 	r.now = r.now.AddDate(0, 0, -200)
-	r.reload()
+	r.reloadFrom(epoch)
 	after(200, 1)
 	mirror = false
 	after(30, 1)
@@ -34,4 +34,22 @@ func TestOffsetsFromTheFutureExpire(t *testing.T) {
 	after(60, 1)
 	held = false
 	after(15, 0)
+}
+
+func TestClientsDateOfAnOffsetStands(t *testing.T) {
+	r := newRig(t, ConsumerConfig{})
+	r.cfg.Monotonic = func() time.Time { return r.now }
+	r.reload()
+	req := mirrored("", 1).OffsetCommitRequest
+	req.Version, req.Generation = 1, -1
+	req.Topics[0].Partitions[0].Timestamp = epoch.Add(10 * time.Hour).UnixMilli()
+	r.send(req)
+	for hour := 1; hour <= 11; hour++ {
+		if r.pass(time.Hour); (len(r.m.Positions()) == 0) != (hour == 11) {
+			t.Fatalf("after %d hours: %+v", hour, r.m.Positions())
+		}
+		if hour == 5 {
+			r.reloadFrom(epoch)
+		}
+	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // load takes in one record of the log.
-func (m *Machine) load(rec Record) error {
+func (m *Machine) load(rec Record, written int64) error {
 	r := reader{src: rec.Key}
 	version := r.int16()
 	if r.err != nil || version < 0 {
@@ -20,7 +20,7 @@ func (m *Machine) load(rec Record) error {
 		topic, partition := r.string(), r.int32()
 		if r.err != nil {
 			err = fmt.Errorf("offset key of version %d: %w", version, r.err)
-		} else if err = m.loadOffset(name, topic, partition, rec.Value); err != nil {
+		} else if err = m.loadOffset(name, topic, partition, rec.Value, written); err != nil {
 			err = fmt.Errorf("offset of group %q, topic %q, partition %d: %w", name, topic, partition, err)
 		}
 	case keyGroup:
@@ -48,7 +48,7 @@ func (m *Machine) loaded(name string) *group {
 	return g
 }
 
-func (m *Machine) loadOffset(name, topic string, partition int32, value []byte) error {
+func (m *Machine) loadOffset(name, topic string, partition int32, value []byte, written int64) error {
 	if value == nil {
 		if g := m.groups[name]; g != nil {
 			g.slot(topic, partition).undecided = nil
@@ -61,6 +61,7 @@ func (m *Machine) loadOffset(name, topic string, partition int32, value []byte) 
 	if err != nil {
 		return err
 	}
+	c.postdated = c.at > written
 	g := m.loaded(name)
 	o := g.slot(topic, partition)
 	o.count(c, o.undecided)

@@ -98,10 +98,9 @@ func New(cfg Config) *Machine {
 // record that is damaged, or of a version that a newer program wrote. The
 // machine is as it was before, and the caller may go on, losing what the record
 // says. Records of other kinds of groups (Streams groups)
-// are skipped. The machine keeps no part of the record. now is not used by the
-// formats that are known.
-func (m *Machine) Load(r Record, now time.Time) error {
-	return m.load(r)
+// are skipped. The machine keeps no part of the record. written is its timestamp.
+func (m *Machine) Load(r Record, written time.Time) error {
+	return m.load(r, written.UnixMilli())
 }
 
 // Loaded ends recovery, once: the members of all groups get a fresh session

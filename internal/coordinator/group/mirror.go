@@ -83,7 +83,7 @@ func (m *Machine) renewalDue(since int64) bool {
 
 func (m *Machine) renewal(p place, old *offset) offer {
 	o := offer{place: p, committed: old.committed}
-	o.at = m.now.UnixMilli()
+	o.at, o.postdated = m.now.UnixMilli(), false
 	return o
 }
 

@@ -2,12 +2,13 @@ package group
 
 // committed is an offset as OffsetFetch sees it.
 type committed struct {
-	offset   int64
-	epoch    int32 // of the leader that gave the last record consumed; -1: not known
-	metadata *string
-	at       int64    // when it was committed, ms
-	expires  int64    // when the client wanted it to expire (OffsetCommit 2-4), ms; -1: as configured
-	topicID  [16]byte // zero: not known
+	offset    int64
+	epoch     int32 // of the leader that gave the last record consumed; -1: not known
+	postdated bool  // the client has dated it in the future (OffsetCommit 1)
+	metadata  *string
+	at        int64    // when it was committed, ms
+	expires   int64    // when the client wanted it to expire (OffsetCommit 2-4), ms; -1: as configured
+	topicID   [16]byte // zero: not known
 }
 
 // offset is what a group has committed for a partition. While writes about it

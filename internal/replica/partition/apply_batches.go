@@ -79,6 +79,9 @@ func (p *Partition) appendAt(b record.Batch, base int64, e entry) error {
 	}
 	p.next = base + int64(b.LastOffsetDelta()) + 1
 	p.state.active.begin(p.log, e.time)
+	if b.LogAppendTime() && !p.state.foreign() {
+		p.state.appendTime = max(p.state.appendTime, b.MaxTimestamp())
+	}
 	return nil
 }
 

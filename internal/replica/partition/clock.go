@@ -61,15 +61,16 @@ type futureSegments map[int64]time.Time
 
 // dateSegments is fillTimestamps for retention and compaction. It also replaces append times and file times
 // from the future, which would block both, by the time when they were first seen. That age is monotonic,
-// so it is safe even if the present time is the wrong one.
-func (p *Partition) dateSegments(segs []seglog.SegmentInfo, log *seglog.Log, s Settings, now time.Time) {
+// so it is safe even if the present time is the wrong one. A timestamp after stamped, the latest append time,
+// is from a producer or another cluster, and stands.
+func (p *Partition) dateSegments(segs []seglog.SegmentInfo, log *seglog.Log, stamped int64, now time.Time) {
 	var known, future futureSegments
 	if last := p.futureSegments.Load(); last != nil {
 		known = *last
 	}
 	for i := range segs {
 		seg := &segs[i]
-		byNode := s.LogAppendTime || seg.MaxTimestamp < 0
+		byNode := seg.MaxTimestamp <= stamped // or it has none
 		p.fillTimestamps(segs[i:i+1], log, now)
 		seen, ok := known[seg.LastOffset]
 		if !byNode || !ok && !inFuture(seg.MaxTimestamp, now) {
@@ -89,9 +90,21 @@ func (p *Partition) dateSegments(segs []seglog.SegmentInfo, log *seglog.Log, s S
 	}
 }
 
+// replacedTimestamp bounds the timestamps below an offset that dateSegments has replaced. Searches need them.
+func (p *Partition) replacedTimestamp(log *seglog.Log, below int64) (latest int64) {
+	if future := p.futureSegments.Load(); future != nil && len(*future) > 0 {
+		for _, seg := range log.State().Segments {
+			if seg.LastOffset < below {
+				latest = max(latest, seg.MaxTimestamp)
+			}
+		}
+	}
+	return latest
+}
+
 // dateUploads is dateSegments for the append times in a result of bothTiers. A run there shows its segments
 // one by one, so each is as old as the first sighting of any offset from its end on.
-func (p *Partition) dateUploads(segs []seglog.SegmentInfo, now time.Time) {
+func (p *Partition) dateUploads(segs []seglog.SegmentInfo, stamped int64, now time.Time) {
 	var known, future futureSegments
 	if last := p.futureUploads.Load(); last != nil {
 		known = *last
@@ -103,7 +116,7 @@ func (p *Partition) dateUploads(segs []seglog.SegmentInfo, now time.Time) {
 				last, seen, ok = offset, at, true
 			}
 		}
-		if !ok && !inFuture(seg.MaxTimestamp, now) {
+		if seg.MaxTimestamp > stamped || !ok && !inFuture(seg.MaxTimestamp, now) {
 			continue
 		}
 		if !ok {

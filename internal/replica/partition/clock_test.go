@@ -64,7 +64,8 @@ func TestAppendTimesFromTheFutureExpire(t *testing.T) {
 	s := Settings{CleanupDelete: true, RetentionTime: time.Hour, RetentionBytes: -1, SegmentTime: time.Hour, LogAppendTime: true}
 	r.p.SetSettings(s)
 	r.now = 500 * weekMS
-	r.apply(command{kind: kindBatches}, timed(r.now, r.now, r.now))
+	r.apply(command{kind: kindBatches}, appendedAt(r.now))
+	r.prints(500 * weekMS)(r.p.state.manifest(r.p.log.State()).state().appendTime)
 	r.now = weekMS
 	r.prints("[roll[0]]")(r.due())
 	r.apply(command{kind: kindRoll}, nil)
@@ -73,10 +74,37 @@ func TestAppendTimesFromTheFutureExpire(t *testing.T) {
 	seen := *r.p.futureSegments.Load()
 	seen[0] = seen[0].Add(-2 * time.Hour)
 	r.prints("[log start[1]]")(r.due())
+}
 
-	s.LogAppendTime = false // a producer's timestamp stands, as in Kafka
-	r.p.SetSettings(s)
-	r.prints("[]")(r.due())
+func appendedAt(ms int64) record.Batch {
+	b := timed(0, 0, 0)
+	b.SetMaxTimestamp(ms, true)
+	return b
+}
+
+func TestTimestampsOfOthersStand(t *testing.T) {
+	f := func(b record.Batch, refill int64) {
+		r := newTransactor(t)
+		r.p.SetSettings(Settings{CleanupDelete: true, RetentionTime: time.Hour, RetentionBytes: -1, LogAppendTime: true})
+		r.now = weekMS
+		r.apply(command{kind: kindBatches}, appendedAt(r.now))
+		r.p.state.refill = refill
+		r.prints(nil)(r.p.appendAt(b, 1, entry{term: 1}))
+		r.p.state.refill = 0
+		r.due()
+		r.p.dateUploads(r.p.log.State().Segments, r.p.state.appendTime, time.UnixMilli(r.now))
+		r.prints(true, true)(r.p.futureSegments.Load() == nil, r.p.futureUploads.Load() == nil)
+	}
+	f(timed(2*weekMS, 2*weekMS, 2*weekMS), 0) // from before the topic had append times
+	f(appendedAt(2*weekMS), 1)                // restored
+}
+
+func TestCompactionHoldOutlastsAStepBack(t *testing.T) {
+	r := newTransactor(t)
+	r.p.cfg.Now = func() time.Time { return time.UnixMilli(2 * weekMS) }
+	r.p.compactor.Hold("backup", time.Minute)
+	back := time.UnixMilli(weekMS)
+	r.prints(true, false)(r.p.compactor.heldLocked(back), r.p.compactor.heldLocked(back.Add(time.Minute)))
 }
 
 func TestUploadsFromTheFutureAgeTogether(t *testing.T) {
@@ -87,7 +115,7 @@ func TestUploadsFromTheFutureAgeTogether(t *testing.T) {
 			for _, last := range lastOffsets {
 				segs = append(segs, seglog.SegmentInfo{LastOffset: last, MaxTimestamp: time.Now().UnixMilli() + weekMS})
 			}
-			p.dateUploads(segs, time.Now())
+			p.dateUploads(segs, segs[0].MaxTimestamp, time.Now())
 			for _, seg := range segs {
 				all = append(all, time.Since(time.UnixMilli(seg.MaxTimestamp)))
 			}
@@ -155,4 +183,14 @@ func TestTombstonesFromTheFutureExpire(t *testing.T) {
 	compact("[compact and restamp[1 3600000]]", 1)
 	r.now += time.Hour.Milliseconds()
 	compact("[compact with grace[1 3600000]]", 0)
+}
+
+func TestEvictionKeepsTimestampsFromTheFuture(t *testing.T) {
+	r := newTiered(t, 2*weekMS, 3*weekMS)
+	r.now, r.p.state.appendTime, r.settings.Remote.LocalBytes = weekMS, 3*weekMS, 0
+	r.p.SetSettings(r.settings)
+	r.upload()
+	r.due()
+	e, due := r.p.Tier().DueEviction()
+	r.prints(true, 2*weekMS)(due, e.MaxTimestamp)
 }

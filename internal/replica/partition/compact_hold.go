@@ -1,9 +1,6 @@
 package partition
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 const (
 	// maxCompactionLease bounds how long compaction waits for a backup that has died.
@@ -32,11 +29,15 @@ func (c *Compactor) Hold(token string, lease time.Duration) (decided int64) {
 	return c.p.state.compactions.seq
 }
 
-// heldLocked drops the holds that have expired or are from a clock that was ahead, and reports
+// heldLocked drops the expired holds, shortens those from before the clock went back, and reports
 // whether any is left. It needs applyMu.
 func (c *Compactor) heldLocked(now time.Time) bool {
-	maps.DeleteFunc(c.holds, func(_ string, until time.Time) bool {
-		return !now.Before(until) || until.Sub(now) > maxCompactionLease+futureSlack
-	})
+	for token, until := range c.holds {
+		if left := until.Sub(now); left <= 0 {
+			delete(c.holds, token)
+		} else if left > maxCompactionLease {
+			c.holds[token] = now.Add(maxCompactionLease)
+		}
+	}
 	return len(c.holds) > 0
 }

@@ -142,20 +142,19 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	stable := p.state.transactions.LastStable(tiers.Start, st.Next)
 	busy := len(pending) > 0
 	waits := p.compactor.goesFirst(pending, reached)
+	stamped := p.state.appendTime
 	held := p.compactor.heldLocked(now)
 	cutoff := p.state.graces.cutoff(reached.UnixMilli())
 	p.applyMu.Unlock()
 	if behind {
 		return nil
 	}
-	p.dateSegments(st.Segments, log, s, now)
+	p.dateSegments(st.Segments, log, stamped, now)
 	retained, tiering := st, [][]byte(nil)
 	if s.Remote.Enable || tiers.Store != "" || st.Start > tiers.Local {
 		layout := p.Tier().layout(log, st, tiers)
 		retained, tiering = layout.bothTiers(nil), p.Tier().plan(layout, active, uploadLimit)
-		if s.LogAppendTime {
-			p.dateUploads(retained.Segments, now)
-		}
+		p.dateUploads(retained.Segments, stamped, now)
 		if layout.copies && layout.lowSpace && bytesOf(st) >= smallSegment {
 			m.scarceAt = time.Now()
 		}

@@ -28,6 +28,8 @@ type Manifest struct {
 	// CompactTime is the latest time from which a delete horizon or a grace period was computed, in Unix ms.
 	// Older programs drop it, so only a leader's decisions may use it.
 	CompactTime int64 `json:"compact_time,omitempty"`
+	// AppendTime is the latest append time that this cluster has stamped, in Unix ms. Older programs drop it too.
+	AppendTime int64 `json:"append_time,omitempty"`
 	// Refill is the token of the backup that is being restored, or 0.
 	Refill int64 `json:"refill,omitempty"`
 	// Refilled is the token of the completed restore, or 0. Older programs may drop it.
@@ -129,6 +131,7 @@ type state struct {
 	compactions  compactions
 	graces       graces
 	compactTime  int64
+	appendTime   int64
 	refill       int64        // token of the backup that the partition is being filled from, or 0
 	refilled     int64        // token of the completed restore, or 0
 	mirror       *MirrorState // replaced, never changed; may be nil
@@ -157,6 +160,7 @@ func (s *state) manifest(st seglog.State) Manifest {
 		Compactions:  s.compactions.pending(st.Compacted.Seq),
 		CompactSeq:   s.compactions.seq,
 		CompactTime:  s.compactTime,
+		AppendTime:   s.appendTime,
 		Graces:       s.graces,
 		Transactions: s.transactions.Snapshot(),
 		Refill:       s.refill,
@@ -178,6 +182,7 @@ func (m Manifest) state() state {
 		refill:       m.Refill,
 		refilled:     m.Refilled,
 		compactTime:  m.CompactTime,
+		appendTime:   m.AppendTime,
 		mirror:       m.Mirror,
 		shares:       m.Shares,
 	}

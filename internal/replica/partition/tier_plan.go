@@ -189,6 +189,7 @@ func (t Tier) plan(l tierLayout, a active, uploadLimit int64) (due [][]byte) {
 		store := p.cfg.Remote.StoreID()
 		if e := l.eviction(); e != nil && store == s.Store {
 			e.Urgent = l.lowSpace
+			e.MaxTimestamp = max(e.MaxTimestamp, p.replacedTimestamp(l.files, e.Offset))
 			evicts = &dueEviction{*e, l.settings.Remote}
 		}
 		if store != "" && l.rolls(a) {
