@@ -73,26 +73,34 @@ func AddToDenyFile(name string, principals []string) error {
 // bannedSinceLogin ends a login that made no request while its principal was in the deny file.
 func (g *Gate) bannedSinceLogin(c *auth.Caller) bool {
 	at, found := g.deniedAt.Load(c.Principal)
-	return found && c.Since != 0 && at.(ban).follows(c.Since, g.opts.Now())
+	return found && c.Since != 0 && at.(clockRun).endedAfter(c.Since, g.opts.Now())
 }
 
-// A ban is the moment at which a principal was added to the deny file.
-type ban struct {
-	stamp int64     // Unix ms
-	seen  time.Time // for its monotonic reading
+// A clockRun is a span in which the time of day has not jumped. A ban is the end of one.
+type clockRun struct {
+	first, last int64     // Unix ms
+	seen        time.Time // the monotonic reading at last
 }
 
 // clockSlack is how far the clocks of two nodes may differ without counting as wrong.
 const clockSlack = 5 * time.Second
 
-// follows reports whether the ban came after a login at a time in Unix ms. If the clock was set back
-// since the ban, later logins have earlier times too.
-func (b ban) follows(login int64, now time.Time) bool {
-	corrected := now.Add(-time.Since(b.seen)).UnixMilli()
-	if b.stamp-corrected > clockSlack.Milliseconds() && corrected <= login && login <= now.Add(clockSlack).UnixMilli() {
-		return false
+// extend continues the run until now, or begins another.
+func (r *clockRun) extend(now time.Time) {
+	if r.seen.IsZero() {
+		r.first = now.UnixMilli()
+	} else if before := now.Add(-time.Since(r.seen)); before.Sub(time.UnixMilli(r.last)).Abs() > clockSlack {
+		r.first = before.UnixMilli()
 	}
-	return login < b.stamp
+	r.last, r.seen = now.UnixMilli(), time.Now()
+}
+
+// endedAfter reports whether the run may have ended after a login at a time in Unix ms. If the clock was
+// set back since, later logins have earlier times too. Those within the run cannot be told from its own.
+func (r clockRun) endedAfter(login int64, now time.Time) bool {
+	corrected, slack := now.Add(-time.Since(r.seen)).UnixMilli(), clockSlack.Milliseconds()
+	later := corrected <= login && login < min(r.first-slack, now.UnixMilli()+slack)
+	return login < r.last && !later
 }
 
 // Run follows the deny file until ctx ends.
@@ -116,6 +124,9 @@ func (g *Gate) Run(ctx context.Context) {
 }
 
 func (g *Gate) readDenyFile() error {
+	g.reading.Lock()
+	defer g.reading.Unlock()
+	g.clock.extend(g.opts.Now())
 	principals, err := loadDenyFile(g.opts.DenyFile)
 	if err != nil {
 		return err
@@ -129,7 +140,8 @@ func (g *Gate) readDenyFile() error {
 	for _, principal := range principals {
 		if _, found := slices.BinarySearch(old, principal); !found {
 			added = append(added, principal)
-			g.deniedAt.Store(principal, ban{g.opts.Now().UnixMilli(), time.Now()})
+			g.clock.extend(g.opts.Now()) // logins went on while the file was read
+			g.deniedAt.Store(principal, g.clock)
 		}
 	}
 	if g.opts.OnDeny != nil {

@@ -62,6 +62,8 @@ type Gate struct {
 	reportOnly atomic.Bool
 	denied     atomic.Pointer[[]string] // from DenyFile, sorted
 	deniedAt   sync.Map                 // the last ban of each principal
+	clock      clockRun                 // guarded by reading
+	reading    sync.Mutex               // held by readDenyFile
 	passwords  passwords
 	logins     *prometheus.CounterVec
 	denials    *prometheus.CounterVec

@@ -99,3 +99,16 @@ func TestBanFromTheFutureAllowsNewLogins(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestStepBackRevivesNoLogin(t *testing.T) {
+	r := newRig(t, Options{})
+	alice, loggedIn := r.user("alice"), r.clock
+	for range 60 {
+		r.clock = r.clock.Add(time.Second)
+		r.ban("")
+	}
+	r.ban("alice")
+	r.ban("")
+	r.clock = loggedIn
+	fails[*LoginError](t, r.Check(alice), "log in again")
+}
