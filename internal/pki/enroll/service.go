@@ -306,7 +306,8 @@ func (s *Service) askHolder(ctx context.Context, path string, in, out any) error
 	for _, id := range ask {
 		if n, registered := v.Nodes[id]; registered && id != s.Self {
 			last = post(ctx, s.client, n.HTTP, path, in, out)
-			if issued, ok := out.(*Issued); ok && last == nil && path == PathEnroll {
+			if e, ok := in.(Enrollment); ok && last == nil && e.Token == "" { // a joining node has its own clock
+				issued := out.(*Issued)
 				if last = issued.CheckDates(); last != nil {
 					*issued = Issued{}
 				}
