@@ -3,21 +3,30 @@ package httpapi
 import (
 	"context"
 	"io"
+	"iter"
+	"maps"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // At the connection limit, a new connection replaces one that has kept the server waiting: for readGrace
-// for a request or the next bodyStep bytes of its body, or for writeGrace in one write of a response.
+// for a request or the next bodyStep bytes of its body, or for writeGrace for the next WriteStep bytes of a
+// response. A handshake takes round trips, so the request after it has handshakeGrace.
 const (
 	readGrace  = 250 * time.Millisecond
 	writeGrace = 2 * time.Second
 	bodyStep   = 4 << 10
+
+	handshakeGrace = time.Second
 )
+
+// WriteStep is how much of a response a client must take at a time, so as not to count as stalled.
+const WriteStep = 128 << 10
 
 // A limitListener bounds the connections that are served. One more is open while it waits for room.
 type limitListener struct {
@@ -28,10 +37,15 @@ type limitListener struct {
 
 	mu   sync.Mutex // taken before that of a connection
 	open map[*limitedConn]struct{}
+
+	streams streamPlaces
 }
 
 func limitConnections(ln net.Listener, limit int) net.Listener {
-	return &limitListener{Listener: ln, slots: make(chan struct{}, limit), closed: make(chan struct{}), open: make(map[*limitedConn]struct{})}
+	return &limitListener{
+		Listener: ln, slots: make(chan struct{}, limit), closed: make(chan struct{}), open: make(map[*limitedConn]struct{}),
+		streams: streamPlaces{streams: make(map[*limitedConn]int)},
+	}
 }
 
 func (l *limitListener) Accept() (net.Conn, error) {
@@ -59,14 +73,18 @@ func (l *limitListener) Accept() (net.Conn, error) {
 }
 
 // replaceable returns the most overdue connection if there is no room, or nil.
-func (l *limitListener) replaceable() (found *limitedConn) {
+func (l *limitListener) replaceable() *limitedConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.open) < cap(l.slots) {
 		return nil
 	}
+	return mostOverdue(maps.Keys(l.open))
+}
+
+func mostOverdue(all iter.Seq[*limitedConn]) (found *limitedConn) {
 	now, most := time.Now(), time.Duration(0)
-	for c := range l.open {
+	for c := range all {
 		if overdue := c.overdue(now); overdue > most {
 			found, most = c, overdue
 		}
@@ -88,6 +106,13 @@ type limitedConn struct {
 	requests, reads, writes int           // that are running
 	waited                  time.Duration // from the last progress until countedAt
 	countedAt               time.Time
+
+	greeted, served atomic.Bool // the server has written to it; it has had a request
+}
+
+func (c *limitedConn) Write(p []byte) (int, error) {
+	c.greeted.Store(true)
+	return c.Conn.Write(p)
 }
 
 func (c *limitedConn) Close() error {
@@ -125,6 +150,8 @@ func (c *limitedConn) overdue(now time.Time) time.Duration {
 		return 0
 	case c.writes > 0:
 		return waited - writeGrace
+	case c.greeted.Load() && !c.served.Load():
+		return waited - handshakeGrace
 	default:
 		return waited - readGrace
 	}
@@ -144,6 +171,14 @@ func watchClient(next http.Handler) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(*limitedConn); ok {
 			c.count(&c.requests, 1, true)
 			defer c.count(&c.requests, -1, true)
+			c.served.Store(true)
+			if l := c.listener; IsStream(r) {
+				if !l.streams.take(r.Context(), c, cap(l.slots)-spareConnections) {
+					refuseStream(w)
+					return
+				}
+				defer l.streams.release(c)
+			}
 			watched := *r // the server must find its own body
 			watched.Body = &watchedBody{ReadCloser: r.Body, conn: c}
 			w, r = watchedWriter{w, c}, &watched
@@ -181,7 +216,18 @@ type watchedWriter struct {
 func (w watchedWriter) Write(p []byte) (int, error) {
 	w.conn.count(&w.conn.writes, 1, false)
 	defer w.conn.count(&w.conn.writes, -1, true)
-	return w.ResponseWriter.Write(p)
+	return WriteInSteps(w.ResponseWriter, p, func() { w.conn.count(&w.conn.writes, 0, true) })
+}
+
+// WriteInSteps calls progress between the parts of a large write, which tells a slow client from a stalled one.
+func WriteInSteps(w io.Writer, p []byte, progress func()) (written int, err error) {
+	for {
+		n, err := w.Write(p[written:min(written+WriteStep, len(p))])
+		if written += n; err != nil || written == len(p) {
+			return written, err
+		}
+		progress()
+	}
 }
 
 // FlushError is for http.ResponseController.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +36,12 @@ func (l pipeListener) send(text, piece string) net.Conn {
 	return client
 }
 
+func readSlowly(c net.Conn) {
+	for err := error(nil); err == nil; time.Sleep(time.Second) {
+		_, err = io.CopyN(io.Discard, c, WriteStep)
+	}
+}
+
 func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 	const headers, works = " HTTP/1.1\r\nHost: localhost\r\n", 10 * time.Second
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -43,7 +50,9 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 			_, _ = w.Write(make([]byte, 1<<16))
 		case "/x/stream":
 			w.(http.Flusher).Flush()
-		case "/x/work":
+		case "/x/huge":
+			_, _ = w.Write(make([]byte, 5*WriteStep+WriteStep/2))
+		case "/x/work", "/x/Watch":
 			time.Sleep(works)
 		}
 	})
@@ -56,8 +65,11 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 			}
 			go func() { _ = s.Run(t.Context()) }()
 			t.Cleanup(func() { time.Sleep(time.Minute) }) // simulated time must run while the server closes
-			ln.send(text, piece)
-			ln.send(text, piece)
+			for range 2 + spareConnections {
+				if c := ln.send(text, piece); strings.Contains(text, "?read") {
+					go readSlowly(c)
+				}
+			}
 			began := time.Now()
 			resp, err := http.ReadResponse(bufio.NewReader(ln.send("GET /readyz"+headers+"\r\n", "")), nil)
 			if took := time.Since(began); err != nil || resp.StatusCode != http.StatusOK || took < want || took > want+readGrace/2 {
@@ -70,11 +82,13 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 	f("GET /readyz"+headers+"\r\n", "", readGrace)
 	f("GET /readyz"+headers+"Content-Length: 9999\r\n\r\n", "", readGrace)
 	f("POST /x/"+headers+"Content-Length: 9999\r\n\r\n", "a", readGrace)
-	f("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "", readGrace)
+	f("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "", handshakeGrace)
 	f("GET /x/large"+headers+"\r\n", "", writeGrace)
 	f("GET /x/stream"+headers+"\r\n", "", writeGrace)
+	f("GET /x/Watch"+headers+"\r\n", "", streamPatience+readGrace)
 
 	// These are not interrupted.
+	f("GET /x/huge?read"+headers+"\r\n", "", 5*time.Second+readGrace)
 	f("GET /x/work"+headers+"\r\n", "", works+readGrace)
 	f("POST /x/"+headers+"Content-Length: 409600\r\n\r\n", string(make([]byte, bodyStep)), works+readGrace)
 }

@@ -48,7 +48,8 @@ type Options struct {
 	Enrollment *enroll.Service
 	// Seed is for the routes below /seed.
 	Seed Seed
-	// MaxConnections are served at a time. A further one replaces an idle or stalled one, or waits. Default: no limit.
+	// MaxConnections are served at a time, and a few more that carry no streams.
+	// A further one replaces an idle or stalled one, or waits. Default: no limit.
 	MaxConnections int
 	// Ready says why the node does not serve, or nil. It must not block.
 	// Default: always ready.
@@ -129,7 +130,7 @@ func New(opts Options) (*Server, error) {
 		return nil, errors.New("gateway: Listener is not set")
 	}
 	if opts.MaxConnections > 0 {
-		opts.Listener = limitConnections(opts.Listener, opts.MaxConnections)
+		opts.Listener = limitConnections(opts.Listener, opts.MaxConnections+spareConnections)
 	}
 	opts.Listener = opts.Keyring.Listen(opts.Listener, tlsnet.Port{Plaintext: opts.Access.Anonymous, HTTP: true})
 	if opts.Admit == nil {

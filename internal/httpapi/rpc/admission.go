@@ -11,9 +11,9 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
-	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
@@ -67,7 +67,7 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 		places, maxBody := g.calls, int64(g.limits.MaxRequestBytes)+envelope
 		if isCheck {
 			places, maxBody = g.checks, envelope
-		} else if isStream(r) {
+		} else if httpapi.IsStream(r) {
 			places = g.streams
 		}
 		p := places.take(w, r)
@@ -109,12 +109,6 @@ func afterAnswer(ctx context.Context, f func()) {
 	} else {
 		f()
 	}
-}
-
-// isStream says whether a request's answer has no end by itself.
-func isStream(r *http.Request) bool {
-	return r.URL.Path == raftsmanv1connect.RecordServiceConsumeProcedure || strings.HasSuffix(r.URL.Path, "/Watch") ||
-		strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo")
 }
 
 // refuse answers in the protocol of the one who asks.

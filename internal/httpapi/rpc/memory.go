@@ -73,7 +73,7 @@ func (s *share) evictOthers(ctx context.Context) {
 	for pace.Sleep(ctx, evictInterval) == nil {
 		for holder := range s.of.holders.Range {
 			if request := holder.(*share).request; request != s.request {
-				request.evict(time.Now())
+				request.evictStalled(time.Now())
 			}
 		}
 	}

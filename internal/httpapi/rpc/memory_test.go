@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // A stalledWriter blocks until it gets a deadline.
@@ -33,6 +35,28 @@ func TestStalledReaderLosesItsMemory(t *testing.T) {
 		}
 		for range all.holders.Range {
 			t.Error("a holder is left")
+		}
+	})
+}
+
+type slowWriter struct{ stalledWriter }
+
+func (slowWriter) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(len(p)/httpapi.WriteStep) * time.Second)
+	return len(p), nil
+}
+
+func TestSlowReaderKeepsItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, w := newMemory(100), slowWriter{stalledWriter{interrupted: make(chan struct{})}}
+		slow := &share{of: all, request: newPlaces(1).take(w, httptest.NewRequest("GET", "/", nil))}
+		slow.try(100)
+		go func() {
+			defer slow.release()
+			_, _ = slow.request.Write(make([]byte, 10*httpapi.WriteStep))
+		}()
+		if err := (&share{of: all}).await(t.Context(), 1); err != nil || slow.request.evicted {
+			t.Errorf("%v; evicted: %t", err, slow.request.evicted)
 		}
 	})
 }

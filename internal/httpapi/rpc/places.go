@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // While all places are taken, a request loses its place if its body takes longer than bodyGrace,
@@ -42,7 +44,7 @@ func (ps *places) take(w http.ResponseWriter, r *http.Request) *admitted {
 	if len(ps.taken) >= ps.limit {
 		return nil
 	}
-	p := &admitted{ResponseWriter: w, ReadCloser: r.Body, rc: http.NewResponseController(w), stream: isStream(r), began: now}
+	p := &admitted{ResponseWriter: w, ReadCloser: r.Body, rc: http.NewResponseController(w), stream: httpapi.IsStream(r), began: now}
 	ps.taken[p] = struct{}{}
 	return p
 }
@@ -64,7 +66,18 @@ type admitted struct {
 
 	mu                sync.Mutex
 	readDue, writeDue time.Time // zero unless a read or a write is running
+	progressed        time.Time // when the client last took a part of a large write
 	evicted           bool
+}
+
+// evictStalled is evict, but spares a client that still reads.
+func (p *admitted) evictStalled(now time.Time) {
+	p.mu.Lock()
+	stalled := now.Sub(p.progressed) > writeGrace
+	p.mu.Unlock()
+	if stalled {
+		p.evict(now)
+	}
 }
 
 // evict interrupts a read or write that is overdue, and reports whether there was one.
@@ -82,7 +95,7 @@ func (p *admitted) evict(now time.Time) bool {
 	return p.evicted
 }
 
-// set changes readDue or writeDue.
+// set changes one of the request's times.
 func (p *admitted) set(due *time.Time, to time.Time) (evicted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +115,7 @@ func (p *admitted) Read(b []byte) (int, error) {
 func (p *admitted) Write(b []byte) (int, error) {
 	p.beginWrite()
 	defer p.set(&p.writeDue, time.Time{})
-	return p.ResponseWriter.Write(b)
+	return httpapi.WriteInSteps(p.ResponseWriter, b, func() { p.set(&p.progressed, time.Now()) })
 }
 
 // Flush implements http.Flusher, which Connect wants.
