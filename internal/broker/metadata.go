@@ -40,6 +40,8 @@ type Options struct {
 	FS        vfs.FS
 	DataDir   string
 	Listeners []kafka.Listener
+	// MaxReplicasStrict applies the replica limits of nodes that are down too.
+	MaxReplicasStrict bool
 
 	Store        *cluster.Store
 	Peers        *peers.Directory

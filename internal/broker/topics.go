@@ -107,7 +107,10 @@ func (b *Broker) enoughFor(factor, live int) bool {
 // capacity is how many more replicas the nodes may be given.
 func (b *Broker) capacity() *cluster.Capacity {
 	v := b.Store.View()
-	return v.Capacity(b.Peers.All()...).TakeUnplaced(v)
+	if b.MaxReplicasStrict {
+		return v.Capacity(b.Peers.All()...).TakeUnplaced(v)
+	}
+	return v.Capacity().TakeUnplaced(v)
 }
 
 // known counts the cluster's nodes, including those that are away.

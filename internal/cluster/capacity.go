@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"math"
-	"slices"
 )
 
 // Overcommit times Node.MaxReplicas is the most that a node opens. It can be over its limit because of
@@ -20,12 +19,12 @@ func Vacancies(limit, held int) int {
 
 // Capacity is how many more replicas the nodes may be given (Node.MaxReplicas).
 type Capacity struct {
-	up, down []int // by node
-	pending  int   // replicas that are not placed yet
-	limit    int   // the lowest of a node
+	up, down []int  // by node
+	pending  [2]int // replicas that are not placed yet, for up and for down
+	limit    int    // the lowest of a node
 }
 
-// Capacity counts what is assigned. met are the last known registrations, for the nodes that are down.
+// Capacity counts what is assigned. Nodes that are down limit it only if met has their last known registrations.
 func (v *View) Capacity(met ...Node) *Capacity {
 	held := make(map[int32]int)
 	for _, a := range v.Assignments.All() {
@@ -55,17 +54,20 @@ func (v *View) Capacity(met ...Node) *Capacity {
 // Take counts in so many partitions with so many replicas each, or says which limit they
 // exceed. The error is an ErrInvalidPartitions.
 func (c *Capacity) Take(partitions, factor int) error {
-	for _, nodes := range [][]int{c.up, slices.Concat(c.up, c.down)} {
-		fits, all := 0, -c.pending
+	pending := c.pending
+	for i, nodes := range [][]int{c.up, c.down} {
+		copies := min(factor, len(nodes))
+		need, fits, all := partitions*copies, 0, -pending[i]
 		for _, free := range nodes {
 			fits, all = fits+min(free, partitions), all+free
 		}
-		if need := partitions * min(factor, len(nodes)); need > min(fits, all) {
-			return fmt.Errorf("%w: %d partitions need %d replicas, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory",
-				ErrInvalidPartitions, partitions, need, max(min(fits, all), 0), c.limit)
+		if need > min(fits, all) {
+			return fmt.Errorf("%w: %d partitions need %d replicas%s, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory",
+				ErrInvalidPartitions, partitions, need, []string{"", " on nodes that are down"}[i], max(min(fits, all), 0), c.limit)
 		}
+		pending[i], factor = pending[i]+need, factor-copies
 	}
-	c.pending += partitions * min(factor, len(c.up))
+	c.pending = pending
 	return nil
 }
 

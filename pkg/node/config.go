@@ -252,6 +252,9 @@ type Config struct {
 	// MaxReplicas is how many replicas the node may be given (--max-replicas). Negative:
 	// any number. Default: one for each 512 KiB of MemoryLimit.
 	MaxReplicas int
+	// MaxReplicasStrict refuses requests for partitions that would give a node that is down
+	// more replicas than it can open (--max-replicas-strict). Default off.
+	MaxReplicasStrict bool
 	// MetricsTopics is how many topics have metrics of their own (--metrics-topics);
 	// those that come later are counted together. Default 100; negative (0 for the
 	// flag): none have.

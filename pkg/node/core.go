@@ -255,7 +255,7 @@ func (n *Node) openServices() (err error) {
 		return err
 	}
 	n.broker = broker.New(broker.Options{
-		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns,
+		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns, MaxReplicasStrict: c.MaxReplicasStrict,
 		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
 		Monitor: n.monitor, Groups: n.groups, Transactions: n.transactions, ProducerIDs: n.producerIDs, Logger: n.log,
 		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers),

@@ -22,7 +22,7 @@ var settingGroups = []struct{ title, prefixes string }{
 	{"Storage", "raft-store wal- min-free-disk rebuild-damaged scrub-rate compaction-"},
 	{"Tiered storage", "tiered-storage s3-"},
 	{"Mirrors", "mirror-"},
-	{"Memory", "memory-limit max-replicas max-group-memory max-transaction-memory max-producer-memory max-share-memory max-metadata-memory max-connection-memory kafka-max-"},
+	{"Memory", "memory-limit max-replicas max-replicas-strict max-group-memory max-transaction-memory max-producer-memory max-share-memory max-metadata-memory max-connection-memory kafka-max-"},
 	{"Replication", "catchup- rebalance- replica- shards- drain-timeout shutdown-delay leader- heartbeat-timeout election-timeout"},
 	{"Schemas in the console", "schema-"},
 	{"Logs, metrics and traces", "log- metrics- trace- pprof"},

@@ -131,6 +131,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.MaxMetadataMemory, "max-metadata-memory", 0, "bytes for topics, configurations, users, ACLs, quotas and operations; 0: 1/8 of memory-limit")
 	f.Int64Var(&c.MaxConnectionMemory, "max-connection-memory", 0, "bytes for Kafka connections; 0: 1/3 of memory-limit")
 	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "maximum replicas on this node; 0: one per 512 KiB of memory-limit; negative: no limit")
+	f.BoolVar(&c.MaxReplicasStrict, "max-replicas-strict", false, "refuse topics that overfill a down node")
 	f.IntVar(&c.MetricsGroups, "metrics-groups", 500, "number of pairs of a group and a topic with their own lag metrics; 0: measure no lag")
 	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "number of topics with their own metric series; the others are counted together")
 	n.bindTraces(f)

@@ -12,7 +12,7 @@ import (
 // place assigns the partitions that have no assignment.
 func place(w *world) {
 	var placed, leaders [][]*node // of the Place changes: their nodes, and the prefix of those that may lead
-	first, room := len(w.changes), sync.OnceValue(func() *cluster.Capacity { return w.view.Capacity(w.met...) })
+	first, room := len(w.changes), sync.OnceValue(func() *cluster.Capacity { return w.view.Capacity() })
 	shared := newSharing(w)
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics.Get(name)

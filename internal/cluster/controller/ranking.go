@@ -31,7 +31,7 @@ func (n *node) stateRank() int {
 }
 
 // rank ranks a node for so many more partitions. As a last resort, one that is not ready may exceed its
-// limit by what it can open: an outage should not stop new topics.
+// limit by what it can open, and then one that is down by any number: an outage should not stop new topics.
 func (n *node) rank(partitions int) int {
 	switch {
 	case n.wish == cluster.WishDecommissioned:
@@ -41,6 +41,8 @@ func (n *node) rank(partitions int) int {
 		return n.stateRank()
 	case !n.takes() && n.opens(partitions):
 		return n.stateRank() + rankOverLimit
+	case !n.up:
+		return rankDown + 2*rankOverLimit
 	}
 	return rankNever
 }

@@ -54,22 +54,25 @@ func TestStandInsKeepTheirIncarnation(t *testing.T) {
 	}
 }
 
-func TestDownNodeGetsNoMoreThanItCanOpen(t *testing.T) {
+func TestSmallNodeThatIsDownStopsNoTopic(t *testing.T) {
 	for _, prefix := range []string{"t", "__t"} {
 		m := newShardModel(t, 0)
 		m.addNodes("a/0 b/0 c/3")
 		met := []cluster.Node{m.Nodes[3]}
 		m.facts.Met = func() []cluster.Node { return met }
 		delete(m.Nodes, 3)
+		if room := m.Capacity(met...); room.Take(4, 3) != nil || room.Take(3, 3) == nil || room.Take(2, 3) != nil {
+			t.Error("the strict limit must add up topics that are not placed yet")
+		}
 		for i := range 5 {
 			m.say("topic %s%d id=t%[2]d partitions=2 rf=3", prefix, i)
 		}
 		m.settle()
-		if got := m.Assignments.ReplicasOn(3); got != 3*cluster.Overcommit {
+		if got := m.Assignments.ReplicasOn(3); got != 10 {
 			t.Errorf("%s: node 3 has %d replicas", prefix, got)
 		}
 		if m.Capacity(met...).Take(1, 3) == nil || m.Capacity(met...).Take(1, 2) != nil {
-			t.Errorf("%s: exactly the topics that need node 3 must be refused", prefix)
+			t.Errorf("%s: the strict limit must refuse exactly the topics that need node 3", prefix)
 		}
 	}
 }

@@ -69,7 +69,6 @@ type world struct {
 	order      []*node // sorted by id
 	takers     []*node // those that accept new replicas
 	candidates []*node // those whose disks are known, also if they are down and not in order
-	met        []cluster.Node
 	racks      int
 
 	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
@@ -162,11 +161,12 @@ func (w *world) findNodes() {
 
 // findCandidates gives the nodes that are down their last known disk and limit.
 func (w *world) findCandidates() {
+	var met []cluster.Node
 	if w.facts.Met != nil {
-		w.met = w.facts.Met()
+		met = w.facts.Met()
 	}
 	w.candidates = slices.Clone(w.order)
-	for _, reg := range w.met {
+	for _, reg := range met {
 		n := w.nodes[reg.Node]
 		if n == nil {
 			n = &node{id: reg.Node, rack: &rack{index: w.racks}}

@@ -11,14 +11,13 @@ import (
 // unplaced finds partitions that the winner has not given any replicas.
 func unplaced(in *Input) (found []Finding) {
 	var why groups
-	var met []cluster.Node
 	up := 0
 	for _, n := range in.Nodes {
-		if met = append(met, n.Node); n.Registered && n.Wish != cluster.WishDecommissioned {
+		if n.Registered && n.Wish != cluster.WishDecommissioned {
 			up++
 		}
 	}
-	tooLarge, room := make(map[string]error), sync.OnceValue(func() *cluster.Capacity { return in.View.Capacity(met...) })
+	tooLarge, room := make(map[string]error), sync.OnceValue(func() *cluster.Capacity { return in.View.Capacity() })
 	for i := range in.Partitions {
 		p := &in.Partitions[i]
 		if len(p.Replicas) > 0 || in.View.IsBroken(p.TP()) {

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,27 @@ func TestUnopenedReplicasMoveToNodesWithRoom(t *testing.T) {
 			})
 			c.awaitHealthy(t, 1)
 			c.finish(t, writers)
+		})
+	}
+}
+
+func TestOnlyTheStrictLimitCountsADownNode(t *testing.T) {
+	t.Parallel()
+	for _, strict := range []bool{false, true} {
+		c := Start(t, 3, func(cfg *node.Config) {
+			cfg.MaxReplicasStrict, cfg.MaxReplicas = strict, map[int32]int{3: 1}[cfg.NodeID]
+		})
+		c.awaitHealthy(t, 1)
+		c.Stop(3)
+		testwait.For(t, "the response for a node that is down", func() error {
+			made, err := c.admin(t).CreateTopic(t.Context(), 3, 3, nil, "t")
+			if !strict {
+				return err
+			}
+			if !strings.Contains(made.ErrMessage, "nodes that are down") {
+				return fmt.Errorf("got %+v", made)
+			}
+			return nil
 		})
 	}
 }
