@@ -22,7 +22,7 @@ func planResize(r *http.Request, o Operator, mask *health.Mask) (health.Resize, 
 		if refused.Permanent {
 			status = http.StatusUnprocessableEntity
 		}
-		return plan, refusal(status, mask.Cause(refused.What), refused.Remedy)
+		return plan, refusal(status, mask.Text(refused.What), refused.Remedy)
 	}
 	return plan, err
 }

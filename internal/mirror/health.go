@@ -2,13 +2,13 @@ package mirror
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/replica"
 )
@@ -155,7 +155,7 @@ func (r *healthRound) result() (all []health.MirrorProblem) {
 	for _, key := range slices.SortedFunc(maps.Keys(r.problems), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
 		p := r.problems[key]
 		if ofKind[p.Why]++; ofKind[p.Why] <= maxProblemsPerKind {
-			p.Detail = fmt.Sprintf("%.*s", maxProblemDetail, p.Detail)
+			p.Detail = jobs.Shorten(p.Detail, maxProblemDetail)
 			all = append(all, p)
 		}
 	}

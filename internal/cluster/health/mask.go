@@ -16,6 +16,9 @@ import (
 // Hidden replaces a name that the reader may not describe.
 const Hidden = "(hidden)"
 
+// nameInOpID is how many bytes of its topic's name the id of an operation can hold.
+const nameInOpID = 60
+
 var (
 	// These forms hold a name whether or not its object exists.
 	quotedName = regexp.MustCompile(`\b(topic|group|transactional id) ("(?:[^"\\]|\\.)*"?)`)
@@ -25,7 +28,8 @@ var (
 	// A topic's name that is a plain word or number counts only in these places, so that a topic
 	// named "disk" neither garbles the other findings nor shows through them.
 	plainWord  = regexp.MustCompile(`^([a-z]+|\d+)$`)
-	beforeName = regexp.MustCompile(`(["'/]|topic( alter| delete| describe| trim)? )$`)
+	beforeName = regexp.MustCompile(`(["']|(topic( alter| delete| describe| trim| partition)?|change of|: blocked) |factor of ([\w.-]+, )*)$`)
+	afterName  = regexp.MustCompile(`^/-?\d`)
 	beforeItem = regexp.MustCompile(`(\(|, )$`)
 	nameSuffix = regexp.MustCompile(`-\d+$`)
 )
@@ -36,6 +40,7 @@ type Mask struct {
 	view   *cluster.View
 	may    func(auth.Resource) bool
 	absent map[string]bool // names of topics that may not exist
+	opKeys []string        // invalid keys of operations whose ids hold a hidden name
 }
 
 // NewMask returns the mask of a reader who may describe what may allows.
@@ -54,7 +59,15 @@ func NewMask(v *cluster.View, may func(auth.Resource) bool) *Mask {
 		if part := nameInKey.FindStringSubmatch(key); part != nil {
 			m.absent[part[2]] = true
 		}
+		id, isOp := strings.CutPrefix(key, "ops/")
+		named := func(topic string) bool {
+			return strings.Contains(id, topic[:min(len(topic), nameInOpID)]) && m.hides(topic)
+		}
+		if isOp && (named(v.Ops[id].Topic) || slices.ContainsFunc(v.TopicNames(), named)) {
+			m.opKeys = append(m.opKeys, key)
+		}
 	}
+	slices.SortFunc(m.opKeys, func(a, b string) int { return len(b) - len(a) }) // one can begin with another
 	return m
 }
 
@@ -63,21 +76,18 @@ func (m *Mask) hides(topic string) bool {
 	return topic != "" && (exists || m.absent[topic]) && !m.may(auth.Topic(topic))
 }
 
-// Text masks a sentence of this package.
-func (m *Mask) Text(text string) string { return m.mask(text, len(text)) }
-
-// Cause masks a text in which a topic's name can stand anywhere, such as an error.
-func (m *Mask) Cause(text string) string { return m.mask(text, 0) }
-
-// mask treats text as a cause from a byte offset on.
-func (m *Mask) mask(text string, cause int) string {
+// Text masks a sentence or an error of a node.
+func (m *Mask) Text(text string) string {
 	if m == nil {
 		return text
 	}
-	return m.words(m.forms(text[:cause]), false) + m.words(m.forms(text[cause:]), true)
+	return m.words(m.forms(text), false)
 }
 
 func (m *Mask) forms(text string) string {
+	for _, key := range m.opKeys {
+		text = strings.ReplaceAll(text, key, "ops/"+Hidden)
+	}
 	for _, form := range []*regexp.Regexp{quotedName, nameInKey} {
 		text = form.ReplaceAllStringFunc(text, func(match string) string {
 			part, decode := form.FindStringSubmatch(match), url.PathUnescape
@@ -114,7 +124,8 @@ func (m *Mask) words(text string, anywhere bool) string {
 			continue
 		}
 		before, next := text[:at[0]], (text[at[1]:] + " ")[0]
-		if anywhere || !plainWord.MatchString(name) || next == '/' || beforeName.MatchString(before) || (next == ',' || next == ')') && beforeItem.MatchString(before) {
+		partition := afterName.MatchString(text[at[1]:]) && !strings.HasSuffix(before, "/") // paths hold no names
+		if anywhere || !plainWord.MatchString(name) || partition || beforeName.MatchString(before) || (next == ',' || next == ')') && beforeItem.MatchString(before) {
 			out.WriteString(text[done:at[0]] + Hidden)
 			done = at[0] + len(name)
 		}
@@ -129,17 +140,19 @@ func (m *Mask) Findings(all []Finding) []Finding {
 	}
 	all = slices.Clone(all)
 	for i, f := range all {
-		cause := len(f.What)
+		// A name can stand anywhere in a leading list of topics, and in what a mirror's source says.
+		var topics, foreign string
+		if list := some(f.Partitions); strings.HasPrefix(f.What, list) && !strings.Contains(list, "/") {
+			topics, f.What = list, f.What[len(list):]
+		}
 		if at := strings.Index(f.What, ": "); at >= 0 && f.Kind == "mirror-incomplete" {
-			f.What, cause = f.What[:at], at // it names what only the source has
-		} else if at >= 0 && (f.Kind == "job-stalled" || f.Kind == "fallback-active" || f.Kind == "replicas-stopped" || strings.HasPrefix(f.Kind, "mirror-")) {
-			cause = at
+			f.What = f.What[:at] // it names what only the source has
+		} else if at >= 0 && strings.HasPrefix(f.Kind, "mirror-") {
+			f.What, foreign = f.What[:at], f.What[at:]
 		}
 		f.Partitions = slices.DeleteFunc(slices.Clone(f.Partitions), func(name string) bool {
-			topic, _, numbered := strings.Cut(name, "/")
-			if m.absent[topic] = true; !numbered {
-				cause = 0
-			}
+			topic, _, _ := strings.Cut(name, "/")
+			m.absent[topic] = true
 			return m.hides(topic)
 		})
 		f.Keys = slices.DeleteFunc(slices.Clone(f.Keys), func(key string) bool { return m.forms(key) != key })
@@ -149,18 +162,25 @@ func (m *Mask) Findings(all []Finding) []Finding {
 			if f.Ops[j], _ = m.Op(id, op); !exists {
 				f.Ops[j] = Hidden
 			}
-			f.Do, cause = strings.ReplaceAll(f.Do, id, f.Ops[j]), 0
+			f.Do = strings.ReplaceAll(f.Do, id, f.Ops[j])
 		}
-		f.What, f.Do = m.mask(f.What, cause), m.Text(f.Do)
+		f.What, f.Do = m.words(topics, true)+m.Text(f.What)+m.words(m.forms(foreign), true), m.Text(f.Do)
 		all[i] = f
 	}
 	return all
 }
 
-// Op masks an operation and its id, which can hold the first 60 bytes of its topic's name.
+// Op masks an operation and its id.
 func (m *Mask) Op(id string, op cluster.Op) (string, cluster.Op) {
-	if op.Reason = m.Cause(op.Reason); m != nil && op.Topic != "" && !m.may(auth.Topic(op.Topic)) {
-		id, op.Topic = strings.NewReplacer(op.Topic, Hidden, fmt.Sprintf("%.60s", op.Topic), Hidden).Replace(id), Hidden
+	if op.Reason = m.Text(op.Reason); m == nil || op.Topic == "" || m.may(auth.Topic(op.Topic)) {
+		return id, op
 	}
+	kind, short := fmt.Sprintf("%s-", op.Kind), op.Topic[:min(len(op.Topic), nameInOpID)]
+	if rest, generated := strings.CutPrefix(id, kind+short+"-"); generated {
+		id = kind + Hidden + "-" + rest
+	} else {
+		id = strings.NewReplacer(op.Topic, Hidden, short, Hidden).Replace(id)
+	}
+	op.Topic = Hidden
 	return id, op
 }
