@@ -51,7 +51,8 @@ type entry struct {
 	running     time.Time // zero between attempts
 	first, last time.Time // of the failures in a row
 	cause       string
-	applies     func() bool // may be nil
+	applies     func() bool  // may be nil
+	retry       func() error // may be nil
 }
 
 // A board holds only the instances that run or have failed.
@@ -113,13 +114,50 @@ func (j *Job) Note(log *slog.Logger, key any, err error) { j.NoteWhile(log, key,
 
 // NoteWhile is Note for a failure that also ends once applies returns false. applies must not block.
 func (j *Job) NoteWhile(log *slog.Logger, key any, err error, applies func() bool) {
+	j.note(log, key, err, applies, nil)
+}
+
+// NoteRetry is Note for work that has no loop of its own. Retry calls retry until that returns nil.
+func (j *Job) NoteRetry(log *slog.Logger, key any, err error, retry func() error) {
+	j.note(log, key, err, nil, retry)
+}
+
+func (j *Job) note(log *slog.Logger, key any, err error, applies func() bool, retry func() error) {
 	boardOf(log).update(instance{j, key}, func(e *entry) {
 		if err == nil {
 			*e = entry{}
 			return
 		}
 		now := time.Now()
-		*e = entry{first: cmp.Or(e.first, now), last: now, cause: Shorten(err.Error(), maxCause), applies: applies}
+		*e = entry{first: cmp.Or(e.first, now), last: now, cause: Shorten(err.Error(), maxCause), applies: applies, retry: retry}
+	})
+}
+
+// Retry repeats the failed work of NoteRetry. The owner of the board calls it regularly.
+func Retry(log *slog.Logger) {
+	b := boardOf(log)
+	for i, e := range b.snapshot() {
+		if e.retry != nil && e.retry() == nil {
+			b.resolve(i, e)
+		}
+	}
+}
+
+func (b *board) snapshot() map[instance]entry {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.entries)
+}
+
+// resolve drops a failure, unless another has followed it.
+func (b *board) resolve(i instance, failure entry) {
+	b.update(i, func(now *entry) {
+		if now.last.Equal(failure.last) {
+			*now = entry{running: now.running}
+		}
 	})
 }
 
@@ -135,14 +173,8 @@ func Shorten(text string, limit int) string {
 // that have ended, so the owner of the board calls it regularly.
 func Problems(log *slog.Logger) []Problem {
 	b := boardOf(log)
-	if b == nil {
-		return nil
-	}
-	b.mu.Lock()
-	entries := maps.Clone(b.entries)
-	b.mu.Unlock()
 	var all []Problem
-	for i, e := range entries {
+	for i, e := range b.snapshot() {
 		j, lasted := i.job, time.Since(e.first)
 		if j.expiry > 0 {
 			lasted = e.last.Sub(e.first)
@@ -153,11 +185,7 @@ func Problems(log *slog.Logger) []Problem {
 		case e.first.IsZero():
 			continue
 		case e.running.IsZero() && (j.expiry > 0 && time.Since(e.last) > j.expiry || e.applies != nil && !e.applies()):
-			b.update(i, func(now *entry) {
-				if now.last.Equal(e.last) {
-					*now = entry{running: now.running}
-				}
-			})
+			b.resolve(i, e)
 			continue
 		case lasted < cmp.Or(j.grace, defaultGrace):
 			continue

@@ -40,6 +40,14 @@ func TestProblemsLastAsLongAsTheirCauses(t *testing.T) {
 		after(brief, "1 first")
 		after(time.Second, "")
 
+		result := failure
+		StateFile.NoteRetry(log, 1, failure, func() error { return result })
+		Retry(log)
+		after(defaultGrace, "1 first")
+		result = nil
+		Retry(log)
+		after(0, "")
+
 		Snapshot.Begin(log, 1)
 		after(hangLimit-time.Second, "")
 		after(time.Second, "1 an attempt has made no progress for 2m0s")

@@ -22,7 +22,7 @@ var (
 	Replica        = &Job{what: "a replica cannot be opened or removed", remedy: checkDisk, expiry: brief}
 	Membership     = &Job{what: "a raft group cannot change its replicas", remedy: checkRest, grace: slow, expiry: brief}
 	Cleanup        = &Job{what: "the files of deleted or moved partitions are not cleaned up", remedy: checkDisk}
-	SegmentRemoval = &Job{what: "obsolete segments stay on the disk", remedy: "correct that cause; the node retries when it next scrubs or snapshots the partition, and at a restart"}
+	SegmentRemoval = &Job{what: "obsolete segments stay on the disk", remedy: checkDisk}
 	Coordinator    = &Job{what: "a coordinator cannot load its groups or transactions", remedy: checkRest}
 	GroupSize      = &Job{what: "a group is too large to store", remedy: "raise max.message.bytes of __consumer_offsets, or reduce the group's members or partitions", expiry: slow}
 	Markers        = &Job{what: "a transaction cannot end", remedy: checkRest}
@@ -35,6 +35,7 @@ var (
 	StateFile    = &Job{what: "state that a restart needs cannot be saved", remedy: checkDisk}
 	EtcdAlarm    = &Job{what: "etcd refuses changes because of an alarm", remedy: "for NOSPACE, compact and defragment etcd or raise its quota; for CORRUPT, replace that member; then run: etcdctl alarm disarm", grace: time.Second}
 	EtcdMembers  = &Job{what: "the members of the embedded etcd cannot be maintained", remedy: checkRest, grace: time.Minute}
+	EtcdCert     = &Job{what: "the client certificate for etcd has expired, so the next connection will fail", remedy: "replace the files of --etcd-cert and --etcd-key; the node needs no restart"}
 	FeatureLevel = &Job{what: "the cluster's feature level is too high for the binary", remedy: "upgrade the node before you restart it"}
 	Certificate  = &Job{what: "the node's certificate cannot be kept current", remedy: "check that etcd and a node with the CA's key are up: raftsman security status", grace: slow}
 	Enforcement  = &Job{what: "the enforcement of security cannot be recorded", remedy: checkEtcd, grace: slow}
@@ -48,6 +49,8 @@ var (
 var (
 	Blocked        = &Job{what: "the controller is holding back a change", remedy: "see the other findings; it continues when that cause ends", harmless: true}
 	EtcdLookup     = &Job{what: "etcd cannot be looked up in DNS, so the last known endpoints apply", remedy: "check the SRV records before etcd moves", harmless: true}
+	EtcdAddress    = &Job{what: "no etcd member can start, because its address is taken", remedy: "nothing, if nodes share a machine; otherwise free the address, or set --etcd-client-port and --etcd-peer-port", harmless: true}
+	Discovery      = &Job{what: "nodes that use --discover get no response", remedy: "check the multicast route, or add nodes with --join", harmless: true, expiry: brief}
 	Traces         = &Job{what: "traces are dropped", remedy: "check the collector at --trace-endpoint", harmless: true, expiry: 5 * time.Minute}
 	Reload         = &Job{what: "changed settings are not in effect", remedy: "correct them and reload again, or restart the node", harmless: true}
 	Secret         = &Job{what: "a secret cannot be read, so nobody gets a certificate with it", remedy: "correct the file before nodes or gateways join", harmless: true}

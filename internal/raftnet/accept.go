@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 )
@@ -21,6 +22,7 @@ func (n *Net) accept() {
 			if n.ctx.Err() != nil {
 				return
 			}
+			jobs.Connections.Note(n.opts.Logger, n, err)
 			n.opts.Logger.Warn("can't accept a peer's connection", "err", err)
 			if pace.Sleep(n.ctx, backoff.Next()) != nil {
 				return

@@ -16,7 +16,7 @@ import (
 
 const modeInterval = 10 * time.Second
 
-// watchModes reports to health the states that no job runs into by itself.
+// watchModes reports to health the states that no job runs into by itself, and retries work that has no loop.
 func (n *Node) watchModes(ctx context.Context) {
 	c := &n.cfg
 	var off []error
@@ -31,6 +31,8 @@ func (n *Node) watchModes(ctx context.Context) {
 		jobs.Loops.NoteWhile(n.log, nil, n.Alive(), func() bool { return n.Alive() != nil })
 		jobs.FeatureLevel.Note(n.log, nil, fits(n.store.View()))
 		jobs.EtcdAlarm.Note(n.log, nil, n.etcdAlarms(ctx))
+		jobs.EtcdCert.Note(n.log, nil, n.etcd.CheckCertificate())
+		jobs.Retry(n.log)
 		for _, file := range []string{c.Security.JoinSecretFile, c.Security.GatewaySecretFile} {
 			if file != "" && c.Security.Enabled {
 				jobs.Secret.Note(n.log, file, seed.Secret(file).Check())

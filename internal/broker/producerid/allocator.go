@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -281,6 +282,11 @@ func (p *Allocator) Replenish(ctx context.Context) {
 		}
 		p.addLocked(first)
 		if err := p.saveLocked(); err != nil {
+			jobs.StateFile.NoteRetry(p.log, p, err, func() error {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				return p.saveLocked()
+			})
 			p.log.Warn("cannot write the producer id reserve", "do", "check the disk; new producers cannot start after a restart without etcd", "err", err)
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 const (
@@ -98,6 +100,7 @@ func (a *Answerer) Run(ctx context.Context) {
 			err = a.serve(ctx, sock)
 			sock.close()
 		}
+		jobs.Discovery.Note(a.opts.Logger, nil, err)
 		if err != nil && !told {
 			told = true
 			a.opts.Logger.Warn("cannot respond to discovery, retrying", "group", a.opts.Group, "err", err)

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"os"
 	"sync/atomic"
 	"time"
@@ -60,19 +61,8 @@ func authenticateLater() grpc.DialOption {
 // enough.
 func (c *Client) warnOfCertificate() {
 	file := c.opts.Cert
-	if file == "" {
-		return
-	}
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return // DialEtcd has read it
-	}
-	block, _ := pem.Decode(data)
-	if block == nil {
-		return
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
+	cert := readCertificate(file)
+	if cert == nil {
 		return
 	}
 	const do = "put a new certificate and key in their files; the node need not be restarted"
@@ -82,4 +72,26 @@ func (c *Client) warnOfCertificate() {
 	case left < 24*time.Hour:
 		c.opts.Logger.Warn("the client certificate for etcd expires within a day", "file", file, "not_after", cert.NotAfter, "do", do)
 	}
+}
+
+// CheckCertificate returns an error if the client certificate has expired. Open connections hide that.
+func (c *Client) CheckCertificate() error {
+	if cert := readCertificate(c.opts.Cert); cert != nil && c.opts.Now().After(cert.NotAfter) {
+		return fmt.Errorf("%s was valid until %s", c.opts.Cert, cert.NotAfter.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// readCertificate returns nil if there is none. Connecting reports an unreadable file.
+func readCertificate(file string) *x509.Certificate {
+	if file == "" {
+		return nil
+	}
+	data, _ := os.ReadFile(file)
+	block, _ := pem.Decode(data)
+	if block == nil {
+		return nil
+	}
+	cert, _ := x509.ParseCertificate(block.Bytes)
+	return cert
 }

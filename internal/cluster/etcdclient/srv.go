@@ -120,7 +120,9 @@ func (c *Client) keepEndpoints(kept, found []string) {
 	}
 	buf, err := json.Marshal(namedEndpoints{c.opts.DiscoverySRV, found})
 	if err == nil {
-		err = vfs.WriteSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), buf)
+		save := func() error { return vfs.WriteSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), buf) }
+		err = save()
+		jobs.StateFile.NoteRetry(c.opts.Logger, endpointsFile, err, save)
 	}
 	if err != nil {
 		c.opts.Logger.Warn("cannot save the etcd endpoints; the node will not start while DNS is down", "err", err)

@@ -2,10 +2,12 @@ package etcdmember
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -159,5 +161,23 @@ func TestMemberMovesToAName(t *testing.T) {
 	})
 	if r, _ := o.Record(); r.HostName != "localhost" || !strings.Contains(r.Endpoints[0], "//127.0.0.1:") {
 		t.Errorf("the record is %+v", r)
+	}
+}
+
+func TestNeighbourWithTheSamePortsIsHarmless(t *testing.T) {
+	t.Parallel()
+	a := first(t)
+	for _, samePeerPort := range []bool{false, true} {
+		o := newOne(t, t.TempDir())
+		o.close(t)
+		if o.cfg.ClientPort, o.cfg.Logger = a.cfg.ClientPort, jobs.Attach(slog.New(slog.DiscardHandler)); samePeerPort {
+			o.cfg.PeerPort = a.cfg.PeerPort
+		}
+		o.open(t)
+		o.join(t, a)
+		testwait.True(t, "a harmless problem", func() bool {
+			found := jobs.Problems(o.cfg.Logger)
+			return len(found) == 1 && found[0].Harmless
+		})
 	}
 }

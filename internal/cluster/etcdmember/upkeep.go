@@ -90,7 +90,7 @@ func (m *Membership) Run(ctx context.Context) error {
 		case <-next.C:
 		}
 		busy, err := m.upkeep(ctx, cli)
-		jobs.EtcdMembers.Note(m.log, nil, err)
+		m.report(err)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -112,6 +112,19 @@ func (m *Membership) Run(ctx context.Context) error {
 			next.Reset(upkeepEvery)
 		}
 	}
+}
+
+// addressTaken is the error of a node whose etcd address is used by another.
+type addressTaken struct{ error }
+
+// report passes the result of upkeep to health. Nodes that share a machine work without members of their own.
+func (m *Membership) report(err error) {
+	var harmless error
+	if r, _ := m.Record(); r.Member == "" && errors.As(err, new(addressTaken)) {
+		harmless, err = err, nil
+	}
+	jobs.EtcdAddress.Note(m.log, nil, harmless)
+	jobs.EtcdMembers.Note(m.log, nil, err)
 }
 
 // upkeep does one thing at a time; busy says that there is more to come soon.
@@ -240,7 +253,7 @@ func (m *Membership) own(members []*etcdserverpb.Member) (*etcdserverpb.Member, 
 	one := find(members, cmp.Or(r.Member, r.Former), m.peerURLText())
 	replaces := m.hostName != "" && r.Member == "" // a host name stays with its machine, also with a new disk
 	if one != nil && !replaces && one.Name != "" && one.Name != r.Member && one.Name != r.Former {
-		return nil, fmt.Errorf("etcd knows another node's member, %s, at this node's address: start that node, at an address of its own; if it is permanently lost, decommission it, or remove its member: etcdctl member remove %x", one.Name, one.ID)
+		return nil, addressTaken{fmt.Errorf("etcd knows another node's member, %s, at this node's address: start that node, at an address of its own; if it is permanently lost, decommission it, or remove its member: etcdctl member remove %x", one.Name, one.ID)}
 	}
 	return one, nil
 }
@@ -363,7 +376,7 @@ func (m *Membership) follow(ctx context.Context, cli *clientv3.Client, members [
 func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 	err := m.portsFree()
 	if m.portsTaken.Store(err != nil); err != nil {
-		return err // a neighbour on this machine may have them
+		return addressTaken{err} // a neighbour on this machine may have them
 	}
 	session, err := concurrency.NewSession(cli, concurrency.WithTTL(lockTTL), concurrency.WithContext(ctx))
 	if err == nil && session == nil {

@@ -103,7 +103,6 @@ type Log struct {
 	epoch     int32      // of the last batch, as far as it was seen
 	segs      []*segment // not obsolete, oldest first; the last is the active one
 	stale     []*segment // obsolete, file not removed yet
-	unremoved []string   // files of obsolete segments whose removal has failed
 	compacted Compacted
 	unwritten []*segment // not wholly in their file, oldest first
 	owed      int64      // their missing bytes, as the ledger knows them

@@ -1,39 +1,29 @@
 package seglog
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/raftsman/raftsman/internal/jobs"
 )
 
-// removeFile removes a file of an obsolete segment, or leaves it to retryRemovals.
+// removeFile removes a file of an obsolete segment. The node retries after a failure.
 func (l *Log) removeFile(name string) error {
-	err := l.fs.Remove(name)
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if err := removeFile(l.fs, name); err != nil {
+		jobs.SegmentRemoval.NoteRetry(l.logger, name, err, func() error { return l.removeWhileOpen(name) })
+		return fmt.Errorf("remove obsolete segment: %w", err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.unremoved = append(l.unremoved, name)
-	jobs.SegmentRemoval.NoteWhile(l.logger, l, err, func() bool { return !l.closed() })
-	return fmt.Errorf("remove obsolete segment: %w", err)
+	return nil
 }
 
-// retryRemovals stops at the first failure, which health reports. An open log never uses a name twice.
-func (l *Log) retryRemovals() {
+// removeWhileOpen does nothing after Close, because the next log in the directory may use the name again.
+func (l *Log) removeWhileOpen(name string) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for err := error(nil); err == nil && len(l.unremoved) > 0 && !l.closed(); {
-		name := l.unremoved[0]
-		l.unremoved = l.unremoved[1:]
-		l.removals.Add(1)
+	if l.closed() {
 		l.mu.Unlock()
-		err = l.removeFile(name)
-		l.removals.Done()
-		if l.mu.Lock(); len(l.unremoved) == 0 {
-			jobs.SegmentRemoval.Note(l.logger, l, nil)
-		}
+		return nil
 	}
+	l.removals.Add(1)
+	l.mu.Unlock()
+	defer l.removals.Done()
+	return removeFile(l.fs, name)
 }

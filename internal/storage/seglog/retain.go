@@ -35,7 +35,6 @@ func (l *Log) SetStart(offset int64) {
 // of upTo, the State of a durable manifest, or had been replaced by compaction
 // when that was taken; those that a Pin holds go when it is closed.
 func (l *Log) RemoveObsolete(upTo State) error {
-	l.retryRemovals()
 	named := make(map[segmentKey]bool, len(upTo.Segments))
 	for _, info := range upTo.Segments {
 		named[info.key()] = true
@@ -272,7 +271,6 @@ func (p *Pin) Close() error {
 
 // unpin takes back one pin of each segment, and removes what nothing holds any more.
 func (l *Log) unpin(segs iter.Seq[extent]) error {
-	l.retryRemovals()
 	l.mu.Lock()
 	reap := false
 	for x := range segs {

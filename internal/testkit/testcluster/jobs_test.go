@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,7 +19,7 @@ func TestStalledJobsShowOnEveryNode(t *testing.T) {
 	var broken atomic.Bool
 	c := Start(t, 3, func(cfg *node.Config) {
 		id := cfg.NodeID
-		cfg.SegmentBytes, cfg.ScrubRate, cfg.ScrubPause = 1<<20, 0, time.Second
+		cfg.SegmentBytes = 1 << 20
 		cfg.FS = vfs.NewFail(vfs.OS, func(op vfs.Op, name string) error {
 			if id == 2 && broken.Load() && (op == vfs.OpCreate && strings.Contains(name, "view") || op == vfs.OpRemove && filepath.Ext(name) == ".log") {
 				return syscall.EPERM
