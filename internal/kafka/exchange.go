@@ -113,13 +113,13 @@ func (x *exchange) finish(head *[]byte, cuts []cut) {
 // reply answers with a kmsg response. It is called once, on any goroutine.
 func (x *exchange) reply(resp kmsg.Response) {
 	resp.SetVersion(x.version)
-	x.dismissIfUnserved(resp)
 	if r, ok := resp.(kmsg.SetThrottleResponse); ok && x.throttle > 0 {
 		r.SetThrottle(x.throttleMillis())
 	}
 	if x.change != nil && x.conn.srv.opts.Gate != nil {
 		x.audit(resp)
 	}
+	x.dismissIfUnserved(resp)
 	head := x.begin()
 	*head = resp.AppendTo(*head)
 	if x.overflows(len(*head)) {

@@ -2,8 +2,10 @@ package kafka
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
@@ -59,8 +61,43 @@ func (x *exchange) dismissIfUnserved(resp kmsg.Response) {
 	if contact < health.ContactMinority || c.inside {
 		return
 	}
-	if (unserved(resp) || x.change != nil && contact == health.ContactCutOff) && c.dismissed.CompareAndSwap(false, true) {
-		time.AfterFunc(dismissAfter, c.drain)
+	if unserved(resp) || x.change != nil && contact == health.ContactCutOff {
+		x.pointElsewhere(resp)
+		if c.dismissed.CompareAndSwap(false, true) {
+			time.AfterFunc(dismissAfter, c.drain)
+		}
+	}
+}
+
+// pointElsewhere changes a response so that its client tries another node.
+func (x *exchange) pointElsewhere(resp kmsg.Response) {
+	repeat := func(code *int16) {
+		if *code == kerr.RequestTimedOut.Code { // which admin clients take as final
+			*code = kerr.NotController.Code
+		}
+	}
+	switch r := resp.(type) {
+	case *kmsg.MetadataResponse: // the nodes on the other side may have lost only their registrations
+		if strings.HasPrefix(x.clientID, "raftsman-") {
+			return // the commands choose their node, and must not wait for lost machines during a recovery
+		}
+		for _, b := range x.conn.srv.backend.Absent(x.conn.listener) {
+			if b.Port != 0 && !slices.ContainsFunc(r.Brokers, func(listed kmsg.MetadataResponseBroker) bool { return listed.NodeID == b.ID }) {
+				r.Brokers = append(r.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port, Rack: rackOf(b)})
+			}
+		}
+	case *kmsg.CreateTopicsResponse:
+		for i := range r.Topics {
+			repeat(&r.Topics[i].ErrorCode)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		for i := range r.Topics {
+			repeat(&r.Topics[i].ErrorCode)
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for i := range r.Topics {
+			repeat(&r.Topics[i].ErrorCode)
+		}
 	}
 }
 
@@ -69,6 +106,10 @@ func unserved(resp kmsg.Response) bool {
 	switch r := resp.(type) {
 	case *kmsg.MetadataResponse:
 		return ContactOf(r) == health.ContactFull && slices.ContainsFunc(r.Topics, lacksLeaders)
+	case *kmsg.DescribeTopicPartitionsResponse:
+		return slices.ContainsFunc(r.Topics, func(t kmsg.DescribeTopicPartitionsResponseTopic) bool {
+			return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, func(p kmsg.DescribeTopicPartitionsResponseTopicPartition) bool { return p.LeaderID < 0 })
+		})
 	case *kmsg.FindCoordinatorResponse:
 		return r.ErrorCode != 0 || slices.ContainsFunc(r.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != 0 })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"syscall"
@@ -38,8 +39,11 @@ func (p *peer) keep(s *slot) {
 			continue
 		}
 		delay = 0
+		p.unclosed.Store(true)
 		if p.attach(s, c) {
-			c.run(c.keepReply, c.handleReply)
+			if errors.Is(c.run(c.keepReply, c.handleReply), io.EOF) {
+				p.unclosed.Store(false)
+			}
 			p.detach(s)
 		}
 		// One redial at once; a connection that keeps breaking is paced.

@@ -302,6 +302,12 @@ func (n *Net) PortClosed(node int32) bool {
 	return ok && p.portClosed.Load()
 }
 
+// Stopped is PortClosed, unless the connections before ended as a firewall ends them: by silence or a reset.
+func (n *Net) Stopped(node int32) bool {
+	p, ok := n.knownPeer(node)
+	return ok && p.portClosed.Load() && !p.unclosed.Load()
+}
+
 // Alive reports whether a peer is up.
 func (n *Net) Alive(node int32) bool {
 	p, ok := n.knownPeer(node)

@@ -23,6 +23,7 @@ type peer struct {
 	dialled    chan struct{} // closed after the first attempt at the Control connection
 	timeouts   atomic.Uint32 // attempts at it that took too long
 	portClosed atomic.Bool   // the last dial met ECONNREFUSED
+	unclosed   atomic.Bool   // the peer has closed no connection since the last successful dial
 
 	// lapsed is when data was last known to get through, if the pongs have stopped since; otherwise nil.
 	lapsed atomic.Pointer[time.Time]

@@ -175,7 +175,7 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
-		Tiering: n.tiering,
+		Tiering: n.tiering, LostLog: n.lostLog,
 	}); err != nil {
 		return err
 	}
@@ -223,6 +223,7 @@ func (n *Node) openSupervision() (err error) {
 		PurgeFailure: n.tierStore.PurgeFailure,
 		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		ProbeStore:   n.tierStore.Access,
+		CompareStore: n.tierStore.Compare,
 		OnSlow:       func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
 		Reclaim:      func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
 	})

@@ -10,8 +10,12 @@ import (
 func (n *Node) checkLogs() error {
 	err := cmp.Or(n.files.Check(), n.dir.CheckNames(n.cfg.RaftStore))
 	if err != nil {
-		n.diskFailed(fmt.Errorf("%w; if it was moved or mounted over, put the original back; otherwise start the node with empty directories "+
-			"to have it rebuilt, which destroys the records that no other node has", err))
+		n.lostLog(err)
 	}
 	return err
+}
+
+func (n *Node) lostLog(err error) {
+	n.diskFailed(fmt.Errorf("%w; if it was moved or mounted over, put the original back; otherwise start the node with empty directories "+
+		"to have it rebuilt, which destroys the records that no other node has", err))
 }

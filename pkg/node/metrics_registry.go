@@ -22,7 +22,7 @@ func (n *Node) countSyncs() error {
 	}
 	root, walDir := n.cfg.DataDir, n.cfg.WALDir
 	counted := vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
-	n.files = vfs.NewWatched(counted, datadir.IsLogFile)
+	n.files = vfs.NewWatched(counted, datadir.IsLogFile, datadir.IsWALFile)
 	n.cfg.FS = n.files
 	return nil
 }

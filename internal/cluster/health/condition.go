@@ -60,6 +60,8 @@ type Condition struct {
 	Store []StoreProblem `json:"store,omitempty"`
 	// StoreAccess says whether it can use tiered storage.
 	StoreAccess StoreAccess `json:"store_access,omitempty"`
+	// StoreTrials are the requests to tiered storage that it compares with its peers.
+	StoreTrials []StoreTrial `json:"store_trials,omitempty"`
 	// Mirrors has one entry for each mirror and kind of problem.
 	Mirrors []MirrorProblem `json:"mirrors,omitempty"`
 	// Shares is nil while share groups have no problem.

@@ -30,6 +30,7 @@ const (
 
 	StoreUnreachable = "unreachable"
 	StoreApart       = "apart"
+	StoreLimited     = "limited"
 )
 
 // storeKinds say how each StoreProblem.Why is reported. what takes the nodes.
@@ -53,6 +54,8 @@ var storeKinds = []struct {
 		"check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill"},
 	{StoreUnreachable, "tiered-store-unreachable", Degraded, "%s cannot reach tiered storage",
 		"check that the bucket exists, the network to it and the permission to read; until then, the records that are only in the store cannot be read"},
+	{StoreLimited, "tiered-access-limited", Degraded, "a request to tiered storage fails on %s and succeeds on other nodes",
+		"give all nodes the same credentials, permissions and mount options; until then, the other nodes lead the tiered partitions"},
 	{StoreApart, "tiered-store-differs", Degraded, "the nodes use different copies of tiered storage, as seen by %s",
 		"give all nodes the same --tiered-storage, --s3-endpoint and mount, copy the objects that only the other store has, and run raftsman cluster verify; " +
 			"removing either store before that destroys the records that were uploaded to it"},

@@ -3,6 +3,7 @@
 //
 //	every node   reads the marker, and registers its id      marker.go, watch.go
 //	every node   probes the store while a node lacks it      access.go
+//	every node   repeats requests that fail on some node     trials.go
 //	controller   writes the marker, and records its readers  establish.go
 //	controller   purges the prefixes that tombstones name    purge.go
 //	every node   writes and lists signs                      signs.go, signer.go

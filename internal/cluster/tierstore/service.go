@@ -51,6 +51,8 @@ type Service struct {
 	probing task
 	doubt   bool // probes are wanted
 	probes  probes
+
+	trials trials
 }
 
 // New returns a Service, which works while Run runs.
@@ -58,6 +60,7 @@ func New(o Options) *Service {
 	s := &Service{opts: o, purged: make(map[string]time.Time)}
 	s.watching = task{step: s.watch, wake: make(chan struct{}, 1)}
 	s.probing = task{step: s.probe, wake: make(chan struct{}, 1)}
+	s.trials.task = task{step: s.runTrials, wake: make(chan struct{}, 1)}
 	s.writing = s.controllerTask("write the marker", s.establish)
 	s.purges = s.controllerTask("purge deleted topics", s.purgeDue)
 	s.signing = task{step: s.signer.step, wake: make(chan struct{}, 1), followsLayout: true}
@@ -75,7 +78,7 @@ func (s *Service) Run(ctx context.Context) {
 		return
 	}
 	var tasks sync.WaitGroup
-	for _, t := range []task{s.watching, s.writing, s.purges, s.signing, s.probing} {
+	for _, t := range []task{s.watching, s.writing, s.purges, s.signing, s.probing, s.trials.task} {
 		tasks.Go(func() { t.run(ctx, s.opts.Metadata) })
 	}
 	tasks.Wait()

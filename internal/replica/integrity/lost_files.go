@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 const (
@@ -49,6 +50,12 @@ func (in *Service) sweepSegments(ctx context.Context) {
 
 // checkSegments has a partition's lost files repaired. Its replica is out of sync until then.
 func (in *Service) checkSegments(o *replica.LocalPartition) (whole bool, checked int) {
+	if file := in.Host.LogFile(o.ReplicaID); file != "" { // bbolt bypasses the node's file system
+		if _, err := vfs.OS.Stat(file); vfs.Missing(err) && !o.Partition.Closed() {
+			in.LostLog(fmt.Errorf("%s %w", file, vfs.ErrLost))
+			return false, 1
+		}
+	}
 	lost, checked := o.Partition.Storage().CheckFiles()
 	for _, f := range lost {
 		if in.repairer.add(o.ID, o.ReplicaID, f.Segment, f.Err, nil) {

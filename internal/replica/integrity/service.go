@@ -36,6 +36,8 @@ type Options struct {
 	Now      func() time.Time
 	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.
 	CheckLogs func() error
+	// LostLog ends the node.
+	LostLog func(error)
 }
 
 // Service finds and repairs corrupt segments, and compares replicas.

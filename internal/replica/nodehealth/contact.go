@@ -101,7 +101,9 @@ func (m *Monitor) takeCensus(v *cluster.View) census {
 	c := census{present: 1 + len(all), etcd: m.Store.Connected() && v.Source == cluster.SourceEtcd && v.Frozen == ""}
 	for _, peer := range slices.DeleteFunc(all, m.InContact) {
 		c.present--
+		_, heard := m.conditionOf(peer)
 		switch _, registered := v.Nodes[peer]; {
+		case m.Host.Net().Stopped(peer) && !heard && m.WitnessesOf(peer) == Witnesses{}:
 		case registered:
 			c.missing++
 			c.registered++

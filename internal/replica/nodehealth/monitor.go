@@ -51,6 +51,8 @@ type Options struct {
 	StoreProblems func() []health.StoreProblem
 	// ProbeStore is tierstore.Service.Access.
 	ProbeStore func(doubt bool) health.StoreAccess
+	// CompareStore is tierstore.Service.Compare.
+	CompareStore func([]tiering.Problem, []health.StoreTrial) ([]health.StoreTrial, []health.StoreProblem)
 	// MirrorProblems is called once a second, from one goroutine. It must not block.
 	MirrorProblems func(now time.Time) []health.MirrorProblem
 	// ShareProblems is called in the same way.

@@ -1,14 +1,25 @@
 package nodehealth
 
 import (
-	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
-// measureStoreAccess has the store probed while this node's requests fail, or a peer lacks the store.
-func (m *Monitor) measureStoreAccess(own []health.StoreProblem) health.StoreAccess {
-	return m.ProbeStore(len(own) > 0 || slices.ContainsFunc(m.Peers.Peers(), m.LacksStore))
+// measureStore has the store probed while this node's requests fail, or a peer lacks the store.
+func (m *Monitor) measureStore(own *health.Condition, now time.Time) {
+	var others []health.StoreTrial
+	problems, doubt := m.Tiering.Problems(), false
+	for _, peer := range m.Peers.Peers() {
+		c, _ := m.conditionOf(peer)
+		others, doubt = append(others, c.StoreTrials...), doubt || c.StoreAccess == health.StoreLacking
+	}
+	trials, worse := m.CompareStore(problems, others)
+	own.Store, own.StoreTrials = append(m.storeProblems(problems, now), worse...), trials
+	own.StoreAccess = m.ProbeStore(doubt || len(own.Store)+len(trials) > 0)
+	if len(worse) > 0 {
+		own.StoreAccess = health.StoreLacking
+	}
 }
 
 // LacksStore reports whether a node has said lately that it cannot use tiered storage.

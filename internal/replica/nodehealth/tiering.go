@@ -17,8 +17,8 @@ const (
 	maxStorePartitions, maxStoreDetail = 10, 800
 )
 
-func (m *Monitor) storeProblems(now time.Time) []health.StoreProblem {
-	all := append(summarize(m.Tiering.Problems(), now), m.StoreProblems()...)
+func (m *Monitor) storeProblems(partitions []tiering.Problem, now time.Time) []health.StoreProblem {
+	all := append(summarize(partitions, now), m.StoreProblems()...)
 	if since, err := m.PurgeFailure(); err != nil && now.Sub(since) >= storeFailsAfter {
 		all = append(all, health.StoreProblem{Why: health.StoreDelete, Detail: fmt.Sprintf("%.*s", maxStoreDetail, err), Seconds: int64(now.Sub(since).Seconds())})
 	}

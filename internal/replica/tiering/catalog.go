@@ -64,11 +64,21 @@ func isLost(err error) bool {
 
 // explain makes an error name its object.
 func (o objects) explain(name string, err error) error {
-	if err == nil || o.store == nil || strings.Contains(err.Error(), name) {
+	if err == nil || o.store == nil {
 		return err
 	}
-	return fmt.Errorf("%s/%s%s: %w", o.store, o.prefix, name, err)
+	if !strings.Contains(err.Error(), name) {
+		err = fmt.Errorf("%s/%s%s: %w", o.store, o.prefix, name, err)
+	}
+	return objectError{err, o.prefix + name}
 }
+
+type objectError struct {
+	error
+	object string
+}
+
+func (e objectError) Unwrap() error { return e.error }
 
 func (o objects) index(ctx context.Context, seg remote.Segment) (remote.Index, error) {
 	if x, ok := o.indexes.Get(o.prefix + seg.Index()); ok {

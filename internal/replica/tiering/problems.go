@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -32,6 +33,12 @@ type Problem struct {
 
 	offset int64     // of a read
 	seen   time.Time // the last failure
+}
+
+// Object returns the name of the object that the last failure was about, or "".
+func (p Problem) Object() string {
+	e, _ := errors.AsType[objectError](p.Err)
+	return e.object
 }
 
 const (

@@ -10,8 +10,12 @@ import (
 
 // IsLogFile selects the files that the write-ahead log and the manifest log keep open.
 func IsLogFile(name string) bool {
-	ext := filepath.Ext(name)
-	return ext == ".wal" || ext == ".manifests" || filepath.Base(name) == "bounds"
+	return IsWALFile(name) || filepath.Ext(name) == ".manifests"
+}
+
+// IsWALFile selects those of the write-ahead log, which truncates none.
+func IsWALFile(name string) bool {
+	return filepath.Ext(name) == ".wal" || filepath.Base(name) == "bounds"
 }
 
 // CheckNames returns vfs.ErrLost if an Initialized directory lacks a name that the next start needs.

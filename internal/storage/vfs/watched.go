@@ -14,7 +14,7 @@ import (
 )
 
 // ErrLost says that another program has taken a file away. Writes to its open descriptor still succeed.
-var ErrLost = errors.New("was deleted, moved or replaced while the node was running")
+var ErrLost = errors.New("was deleted, moved, truncated or replaced while the node was running")
 
 // Missing reports whether an error proves that a name leads to no file.
 func Missing(err error) bool {
@@ -25,7 +25,7 @@ func Missing(err error) bool {
 // writing through it until they are removed through it. Calls that change one such name must not overlap.
 type Watched struct {
 	*Counted
-	watches func(name string) bool
+	watches, neverShrinks func(name string) bool
 
 	mu    sync.Mutex
 	files map[string]*watchedFile
@@ -34,9 +34,9 @@ type Watched struct {
 type watchedFile struct{ info fs.FileInfo }
 
 // NewWatched watches the names that watches selects. Their files should stay open, because some file
-// systems renumber closed ones.
-func NewWatched(base *Counted, watches func(name string) bool) *Watched {
-	return &Watched{Counted: base, watches: watches, files: make(map[string]*watchedFile)}
+// systems renumber closed ones. A file that neverShrinks selects is also lost when it is truncated.
+func NewWatched(base *Counted, watches, neverShrinks func(name string) bool) *Watched {
+	return &Watched{Counted: base, watches: watches, neverShrinks: neverShrinks, files: make(map[string]*watchedFile)}
 }
 
 // Check returns ErrLost if a watched name no longer stands for its file. It may overlap with any call.
@@ -46,7 +46,8 @@ func (w *Watched) Check() error {
 	w.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		info, err := w.Stat(name)
-		if lost := Missing(err) || err == nil && differ(files[name].info, info); !lost {
+		was := files[name].info
+		if lost := Missing(err) || err == nil && (differ(was, info) || info.Size() < was.Size() && w.neverShrinks(name)); !lost {
 			continue
 		}
 		w.mu.Lock()

@@ -12,6 +12,7 @@ func TestWatchedNoticesOnlyChangesByOthers(t *testing.T) {
 	create := func(fsys FS, dir string) error {
 		return errors.Join(fsys.MkdirAll(dir), WriteFileAtomic(fsys, Join(dir, "a.wal"), nil))
 	}
+	isLog := func(name string) bool { return filepath.Ext(name) == ".wal" }
 	for name, change := range map[string]func(FS, string) error{
 		"deleted":  func(fsys FS, dir string) error { return fsys.Remove(Join(dir, "a.wal")) },
 		"emptied":  FS.RemoveAll,
@@ -21,7 +22,7 @@ func TestWatchedNoticesOnlyChangesByOthers(t *testing.T) {
 	} {
 		for _, base := range []FS{OS, NewMem()} {
 			for _, own := range []bool{false, true} {
-				w := NewWatched(NewCounted(base, func(_, _ string) {}), func(name string) bool { return filepath.Ext(name) == ".wal" })
+				w := NewWatched(NewCounted(base, func(_, _ string) {}), isLog, isLog)
 				dir, through, want := Join(t.TempDir(), "log"), base, ErrLost
 				if own {
 					through, want = w, nil

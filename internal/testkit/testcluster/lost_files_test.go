@@ -87,3 +87,21 @@ func TestRestartRepairsALostSegmentDirectory(t *testing.T) {
 		return err == nil && len(v.differences)+len(v.incomplete) == 0
 	})
 }
+
+func TestNodeEndsWithoutItsRaftLog(t *testing.T) {
+	t.Parallel()
+	for store, lose := range map[string]func(string) error{
+		"wal":    func(name string) error { return os.Truncate(name, 0) },
+		"boltdb": os.Remove,
+	} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			o := startOperated(t, 1, func(cfg *node.Config) { cfg.RaftStore = store })
+			o.run(1, "topic create t --replication-factor 1", 0)
+			files, err := filepath.Glob(filepath.Join(o.dataDir(1), store, "[0-9]*"))
+			mustSucceed(t, err)
+			mustSucceed(t, lose(files[0]))
+			o.awaitLoss(1, files[0])
+		})
+	}
+}

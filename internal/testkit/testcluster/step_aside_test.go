@@ -11,11 +11,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli"
@@ -48,10 +49,15 @@ func (o *operated) stayReady(ids ...int32) {
 // dismisses reports whether a node closes a connection after it has described a topic on it.
 func (o *operated) dismisses(id int32, topic string) bool {
 	o.t.Helper()
+	return o.closesAfter(id, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+}
+
+func (o *operated) closesAfter(id int32, req kmsg.Request) bool {
+	o.t.Helper()
 	conn, err := net.Dial("tcp", o.Kafka[id-1])
 	mustSucceed(o.t, err)
 	defer conn.Close()
-	_, err = conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}, 1))
+	_, err = conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, req, 1))
 	mustSucceed(o.t, err)
 	mustSucceed(o.t, conn.SetReadDeadline(time.Now().Add(5*time.Second)))
 	response, err := io.ReadAll(conn)
@@ -86,6 +92,14 @@ func TestCutOffNodeSendsClientsAway(t *testing.T) {
 	o.await(1, "topic create later --replication-factor 2", 0)
 	if !o.dismisses(3, "t") || !o.dismisses(3, "later") || o.dismisses(3, "single") || o.dismisses(1, "unknown") {
 		t.Error("want only those clients dismissed that node 3 cannot serve")
+	}
+	if !o.closesAfter(3, &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "later"}}}) {
+		t.Error("an admin client stays with node 3")
+	}
+	create := kmsg.CreateTopicsRequest{TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}}
+	created, err := create.RequestWith(t.Context(), o.Client(kgo.SeedBrokers(o.Kafka[2])).SeedBrokers()[0])
+	if err != nil || created.Topics[0].ErrorCode != kerr.NotController.Code {
+		t.Errorf("got %+v, %v, want NOT_CONTROLLER", created, err)
 	}
 	produce := func(seed, topic string, partition int32) {
 		t.Helper()
@@ -126,6 +140,16 @@ func TestCutOffWithEtcd(t *testing.T) {
 	o.awaitReadyz(3, http.StatusServiceUnavailable)
 	o.Stop(1)
 	o.Stop(2)
+	seed := o.Client(kgo.SeedBrokers(o.Kafka[2])).SeedBrokers()[0]
+	lists := func(topics ...kmsg.MetadataRequestTopic) int {
+		resp, err := (&kmsg.MetadataRequest{Topics: append([]kmsg.MetadataRequestTopic{}, topics...)}).RequestWith(t.Context(), seed)
+		mustSucceed(t, err)
+		return len(resp.Brokers)
+	}
+	testwait.True(t, "the registrations to end", func() bool { return lists() == 1 })
+	if n := lists(kmsg.MetadataRequestTopic{Topic: new("t")}); n != 3 { // they might only have lost etcd
+		t.Errorf("a dismissed client learns of %d nodes, want 3", n)
+	}
 	o.Network.Heal(1, 3)
 	o.Network.Heal(2, 3)
 	o.awaitReadyz(3, http.StatusOK)
@@ -184,4 +208,39 @@ func TestHTTPGatewayUsesMinorityLast(t *testing.T) {
 	o.Stop(1)
 	o.Stop(2)
 	testwait.True(t, "responses of the last node", inARow("true"))
+}
+
+func TestLastRunningNodeKeepsItsClientsWithoutEtcd(t *testing.T) {
+	t.Parallel()
+	var rejects atomic.Bool
+	o := startOperated(t, 3, ShortLease, func(cfg *node.Config) {
+		open := cfg.Dial
+		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if rejects.Load() {
+				return nil, syscall.ECONNREFUSED
+			}
+			return open(ctx, addr)
+		}
+	})
+	o.spread(t, "t", 3)
+	o.Etcd.Stop()
+	rejects.Store(true) // a firewall's refusal is no stop
+	o.Network.Break(3)
+	o.awaitReadyz(3, http.StatusServiceUnavailable)
+	rejects.Store(false)
+	o.awaitReadyz(3, http.StatusOK)
+	o.stayReady(3)
+
+	keeps := func() {
+		t.Helper()
+		if o.stayReady(3); o.dismisses(3, "t") {
+			t.Error("the last running node dismisses its clients")
+		}
+	}
+	o.Stop(1)
+	o.Stop(2)
+	keeps()
+	o.Stop(3)
+	o.Restart(3)
+	keeps()
 }
