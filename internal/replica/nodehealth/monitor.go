@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
@@ -96,6 +97,11 @@ type Monitor struct {
 func New(opts Options) (*Monitor, error) {
 	m := &Monitor{Options: opts}
 	m.reportNow = make(chan struct{}, 1)
+	opts.Host.Net().Watch(func(ev raftnet.PeerEvent) {
+		if ev.Up && m.Disks.of(m.Self).Level > diskspace.Ample {
+			notify(m.reportNow)
+		}
+	})
 	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
 	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }

@@ -201,11 +201,11 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-m.reportNow:
-			if own.Space != nil { // the rest has been measured
+			if own.Space != nil { // otherwise the rest must be measured first
 				own.SetSpace(m.Disks.of(m.Self))
 				m.sendReport(own)
+				continue
 			}
-			continue
 		case <-tick.C:
 		}
 		m.Watchdog.Beat("disk speed", watchdog.Timeout)

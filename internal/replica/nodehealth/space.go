@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// The disks are measured every spaceCheck, and at most every busySpaceCheck when the ledger asks for it.
+	// The disks are measured every spaceCheck, and within busySpaceCheck when the ledger asks for it.
 	spaceCheck, busySpaceCheck = time.Second, 10 * time.Millisecond
 	// A follower that lags by more than followsWithin does not count as one with room.
 	followsWithin = 5 * time.Second
@@ -67,6 +67,19 @@ func (d *Disks) Spend(bytes int64, write func() error) error {
 	return l.Spend(bytes, write)
 }
 
+// pause is how long a measurement may wait: at 1 GB/s, writers take an eighth of any node's spare bytes in it.
+func (d *Disks) pause() time.Duration {
+	pause := busySpaceCheck
+	if short := d.short.Load(); short != nil {
+		for _, s := range *short {
+			if s.Level < diskspace.Critical && s.Spare > 0 {
+				pause = min(pause, time.Duration(s.Spare/8))
+			}
+		}
+	}
+	return pause
+}
+
 // watchSpace checks the space until ctx ends.
 func (m *Monitor) watchSpace(ctx context.Context) {
 	tick := time.NewTicker(spaceCheck)
@@ -84,7 +97,7 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-m.Disks.Data.Due:
-			_ = pace.Sleep(ctx, busySpaceCheck) // the loop looks at ctx
+			_ = pace.Sleep(ctx, m.Disks.pause()) // the loop looks at ctx
 		case <-tick.C:
 			if m.Full() {
 				m.Reclaim()

@@ -102,11 +102,14 @@ func TestUnequalDisks(t *testing.T) {
 			}
 			u.fill()
 			u.awaitFinding(t, 1, "node-full", "node 2")
+			if free, _ := u.disks[1].Free(""); free < unequalMinFree/2 {
+				t.Fatalf("the leaders stopped with only %d bytes free on node 2", free)
+			}
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			reader := u.Client(kgo.ConsumerGroup("first"), kgo.ConsumeTopics("events"), kgo.DisableAutoCommit())
-			testwait.For(t, "a new group to read and commit", func() error { // its coordinator may leave the full node meanwhile
+			reader := u.Client(kgo.ConsumerGroup("first"), kgo.ConsumeTopics("events"), kgo.DisableAutoCommit(), kgo.WithContext(ctx))
+			testwait.For(t, "a new group to read and commit", func() error {
 				return errors.Join(reader.PollRecords(ctx, 1).Err(), reader.CommitUncommittedOffsets(ctx))
 			})
 			reader.Close()
