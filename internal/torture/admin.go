@@ -142,6 +142,9 @@ func (r *run) callOne(ctx context.Context, method, addr, path string, body []byt
 		return err
 	}
 	defer resp.Body.Close()
+	if out == nil {
+		return nil
+	}
 	return json.NewDecoder(io.LimitReader(resp.Body, 64<<20)).Decode(out)
 }
 

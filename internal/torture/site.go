@@ -104,7 +104,7 @@ func (a Access) ShareLock() time.Duration { return a.run.shareLock }
 // Stretch scales a duration to the run's pace.
 func (a Access) Stretch(d time.Duration) time.Duration { return a.run.stretch(d) }
 
-// Get decodes a node's JSON response.
+// Get decodes a node's JSON response. With a nil out, it only checks the status.
 func (a Access) Get(ctx context.Context, n Node, path string, out any) error {
 	return a.run.callOne(ctx, http.MethodGet, n.HTTPAddr(), path, nil, out)
 }

@@ -40,7 +40,8 @@ var ErrCrashed = errors.New("the disk has crashed")
 type Mem struct {
 	mu       sync.Mutex
 	root     *memDir
-	life     int // grows with each crash: older handles are dead
+	life     int   // grows with each crash: older handles are dead
+	refused  int64 // writes that have found no space
 	crashed  bool
 	armed    int64 // crash when ops reaches it; 0: not armed
 	ops      int64 // writes and syncs so far
@@ -135,8 +136,16 @@ func (m *Mem) opLocked() error {
 	return nil
 }
 
+// Refused returns how many writes have failed for lack of space.
+func (m *Mem) Refused() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.refused
+}
+
 func (m *Mem) growLocked(by int64) error {
 	if by > 0 && m.capacity > 0 && m.used+by > m.capacity {
+		m.refused++
 		return syscall.ENOSPC
 	}
 	m.used += by

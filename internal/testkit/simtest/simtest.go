@@ -45,6 +45,11 @@ const (
 
 var active = Available() && os.Getenv(seedVariable) != ""
 
+var network *simnet.Network
+
+// Network returns the network behind package net, or nil unless the simulation is active.
+func Network() *simnet.Network { return network }
+
 // Available reports whether this binary was built with the overlay.
 func Available() bool {
 	_, ok := any(net.Dialer{}).(networkReplacer)
@@ -75,7 +80,7 @@ func prepare(m *testing.M, direct []string) error {
 	case driver != "" && driver != "simulated" && driver != "tcp":
 		return fmt.Errorf("%s=%s: use simulated or tcp", driverVariable, driver)
 	case active:
-		network := simnet.New(rand.Uint64())
+		network = simnet.New(rand.Uint64())
 		return any(net.Dialer{}).(networkReplacer).Simulate(network.DialFrom, network.Listen)
 	case driver == "tcp" || os.Getenv(realTimeVariable) != "":
 		return os.Setenv(realTimeVariable, "1")

@@ -24,14 +24,24 @@ type Server struct {
 
 // Start replaces net.DefaultResolver until the test ends.
 func Start(t testing.TB) *Server {
+	s, restore := Install()
+	t.Cleanup(restore)
+	return s
+}
+
+// Install replaces net.DefaultResolver until restore is called.
+func Install() (_ *Server, restore func()) {
+	ctx, cancel := context.WithCancel(context.Background())
 	s, before := &Server{names: make(map[string][]string)}, net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
-		go s.serve(t.Context(), server)
+		go s.serve(ctx, server)
 		return withoutDeadline{client}, nil
 	}}
-	t.Cleanup(func() { net.DefaultResolver = before })
-	return s
+	return s, func() {
+		cancel()
+		net.DefaultResolver = before
+	}
 }
 
 // Set gives a name these IPv4 addresses.

@@ -80,6 +80,8 @@ type operator struct {
 
 	share *shareGroup // may be nil
 
+	impairable torture.ImpairableSite // may be nil
+
 	clones torture.CloneSite // may be nil
 	expiry *expiry           // nil without clones
 
@@ -98,6 +100,9 @@ func New(a torture.Access) torture.Operator {
 	}
 	if o.clones, _ = a.Site.(torture.CloneSite); o.clones != nil {
 		o.procedures = slices.Concat(o.procedures, deletionProcedures)
+	}
+	if o.impairable, _ = a.Site.(torture.ImpairableSite); o.impairable != nil {
+		o.procedures = slices.Concat(o.procedures, impairmentProcedures(o.impairable))
 	}
 	return o
 }

@@ -22,6 +22,16 @@ const (
 	deletionIsDue rule = "deleted-early"
 	// Success is whole: nothing is missing from a backup or a verification that reports plain success.
 	successIsWhole rule = "success-not-whole"
+	// Health does not say "healthy" for a minute while a client is stuck, a copy is gone or a mirror stands still.
+	noFalseCalm rule = "false-calm"
+	// No finding outlasts its cause, or blames a node that is well.
+	noFalseAlarm rule = "false-alarm"
+	// All partitions stay available after a stop that may-stop has approved.
+	approvalIsSafe rule = "unsafe-approval"
+	// A node that is well keeps its lease while etcd has a quorum.
+	leasesStay rule = "lease-lost"
+	// A node's own writes never use up its disk.
+	spaceIsKept rule = "disk-exhausted"
 	// After any operation every partition takes and serves records, not only those that it named.
 	partitionsWork rule = "partition-harmed"
 	// An operation ends, or says what it waits for.

@@ -17,12 +17,8 @@ func (c *cluster) Clone(rnd *rand.Rand) (_ torture.Site, stop func() error, err 
 	for _, m := range c.nodes {
 		clone.nodes = append(clone.nodes, &member{c: clone, at: m.at, disk: m.disk.Image(rnd), walDir: m.walDir, rack: m.rack, maxReplicas: m.maxReplicas})
 	}
-	original := c.etcd.server.Cfg.DataDir
-	dir := original + "-clone"
-	if err := os.CopyFS(dir, os.DirFS(original)); err != nil {
-		return nil, nil, err
-	}
-	if clone.etcd, err = startEtcd(clone.net, dir); err != nil {
+	dir := c.etcd.server.Cfg.DataDir + "-clone"
+	if clone.etcd, err = c.etcd.clone(clone.net, dir); err != nil {
 		return nil, nil, err
 	}
 	stop = func() error { return errors.Join(clone.close(), os.RemoveAll(dir)) }

@@ -3,22 +3,24 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/simnet"
 	"github.com/raftsman/raftsman/internal/testkit/simtest"
+	"github.com/raftsman/raftsman/internal/testkit/testdns"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -28,6 +30,7 @@ const (
 	segmentBytes = 64 << 10
 	walFileSize  = 1 << 20
 	walSizeLimit = 16 << 20
+	minFreeDisk  = walSizeLimit
 	sessionTTL   = 10 * time.Second
 	rebuildDelay = time.Minute
 )
@@ -71,6 +74,10 @@ type member struct {
 	last  atomic.Pointer[func()] // is called at the next sync
 	runs  *running               // nil: it does not
 
+	dns     atomic.Pointer[testdns.Server]             // may be nil
+	failing atomic.Pointer[func(vfs.Op, string) error] // fails operations of its disk
+	store   *faulty.Store                              // its access to the cluster's store
+
 	walDir      string
 	rack        string
 	maxReplicas int
@@ -83,10 +90,10 @@ type running struct {
 	err  error // once done
 }
 
-func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
+func start(nodes, etcdMembers int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
 	c := &cluster{net: simnet.New(seed), tune: tune}
 	var err error
-	if c.etcd, err = startEtcd(c.net, dir); err != nil {
+	if c.etcd, err = startEtcd(c.net, dir, etcdMembers); err != nil {
 		return nil, err
 	}
 	for i := range nodes {
@@ -98,7 +105,10 @@ func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluste
 }
 
 // onDisk is the hook of a node's disk.
-func (m *member) onDisk(op vfs.Op, _ string) error {
+func (m *member) onDisk(op vfs.Op, name string) error {
+	if fail := m.failing.Load(); fail != nil {
+		return (*fail)(op, name)
+	}
 	if op == vfs.OpSync {
 		if last := m.last.Swap(nil); last != nil {
 			(*last)()
@@ -119,21 +129,25 @@ func (m *member) start() error {
 		NodeID: int32(m.at), DataDir: dataDir, WALDir: m.walDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
-		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,
+		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: minFreeDisk,
 		MemoryLimit:  8 << 30, // the default depends on the machine
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
 		FS:       vfs.NewFail(m.drive.Wrap(m.disk), m.onDisk),
-		Dial:     func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.Dial(ctx, m.at, addr) },
-		DialHTTP: func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.Dial(ctx, m.at, addr) },
+		Dial:     m.dial,
+		DialHTTP: m.dial,
 		Listen:   m.c.net.Listen,
 		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
 		Logger:   simtest.Logger(io.Discard).With("at", m.at), Registerer: prometheus.NewRegistry(),
 	}
-	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
+	cfg.Etcd.Endpoints, cfg.Etcd.Dial = m.c.etcd.endpoints(), cfg.Dial
 	cfg.DialMirror = cfg.Dial
 	cfg.KafkaGatewayAddr, cfg.DialForward = host+":9093", cfg.Dial
 	if m.c.tune != nil {
 		m.c.tune(&cfg)
+	}
+	if cfg.ObjectStore != nil {
+		m.store = cmp.Or(m.store, faulty.Wrap(cfg.ObjectStore))
+		cfg.ObjectStore = m.store
 	}
 	n, err := node.New(cfg)
 	if err != nil {

@@ -287,8 +287,7 @@ func (c *cluster) etcdAway(_ context.Context, rnd *rand.Rand) (string, func() er
 	}
 	var ways []simnet.Route
 	for _, m := range nodes {
-		w := m.at.To(etcdHost)
-		ways = append(ways, w, w.Back())
+		ways = append(ways, routes(m.at, etcdHosts...)...)
 	}
 	switch rnd.IntN(3) {
 	case 0:

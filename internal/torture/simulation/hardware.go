@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/simnet"
@@ -25,13 +26,7 @@ func (c *cluster) SetDisk(m torture.Machine, d torture.DiskSpeed) error {
 // its disk are.
 func (c *cluster) Starve(machine torture.Machine, period time.Duration) (func() error, error) {
 	m := machine.(*member)
-	ways := []simnet.Route{m.at.To(etcdHost), m.at.To(clientsHost), m.at.To(sourceHost)}
-	for _, other := range c.nodes {
-		ways = append(ways, m.at.To(other.at))
-	}
-	for _, w := range ways {
-		ways = append(ways, w.Back())
-	}
+	ways := append(routes(m.at, slices.Concat(c.hosts(), etcdHosts, []simnet.Host{clientsHost, sourceHost})...), m.at.To(m.at))
 	set := func(stopped bool) func() error {
 		return func() error {
 			c.net.Set(simnet.Rule{Held: stopped}, ways...)

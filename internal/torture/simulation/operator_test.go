@@ -12,7 +12,8 @@ import (
 // TestOperator runs single procedures, without other faults.
 func TestOperator(t *testing.T) {
 	t.Setenv("RAFTSMAN_OPERATOR", "1")
-	for _, procedure := range []string{"add-node", "decommission-node", "replace-node", "back-up", "flood", "lose-objects", "revert-store", "start-clone", "overtake-backup"} {
+	for _, procedure := range []string{"add-node", "decommission-node", "replace-node", "back-up", "flood", "lose-objects", "revert-store", "start-clone", "overtake-backup",
+		"fill-disks", "stall-source", "impair-etcd", "impair-network", "impair-disk", "impair-store"} {
 		t.Run(procedure, func(t *testing.T) {
 			t.Setenv("RAFTSMAN_FAULTS", procedure)
 			report := one(t, testseed.For(t), 90*time.Second)

@@ -60,7 +60,7 @@ func simulatedAtLevel(t *testing.T, level int, partitions int32, test func(*rig)
 
 // newRig starts a cluster at a feature level, in the caller's bubble.
 func newRig(t testing.TB, dir string, nodes, level int, tune func(*node.Config)) *rig {
-	c, err := start(0, testseed.For(t), dir, tune)
+	c, err := start(0, 1, testseed.For(t), dir, tune)
 	if err != nil {
 		t.Fatal(err)
 	}

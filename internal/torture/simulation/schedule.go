@@ -18,6 +18,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
@@ -76,7 +77,11 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 		}
 	}
 	v := newVariant(seed)
-	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), func(cfg *node.Config) {
+	etcdMembers := 1
+	if simtest.Active() {
+		etcdMembers = len(etcdHosts)
+	}
+	c, err := start(nodes, etcdMembers, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), func(cfg *node.Config) {
 		v.apply(cfg)
 		cfg.ObjectStore = objects
 	})

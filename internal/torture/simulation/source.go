@@ -18,7 +18,7 @@ const sourceName = "source"
 
 // StartSource implements torture.MirrorSite. The source shares the network and etcd, under its own cluster name.
 func (c *cluster) StartSource() (torture.Node, string, error) {
-	other := &cluster{net: c.net, tune: func(cfg *node.Config) {
+	other := &cluster{net: c.net, etcd: c.etcd, tune: func(cfg *node.Config) {
 		cfg.Cluster, cfg.ShardsPerNode, cfg.Groups.TopicPartitions = sourceName, 1, 1
 	}}
 	c.source = &member{c: other, at: sourceHost, disk: vfs.NewMem()}

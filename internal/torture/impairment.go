@@ -1,0 +1,35 @@
+package torture
+
+import "math/rand/v2"
+
+// ImpairableSite is a Site whose surroundings can half work.
+type ImpairableSite interface {
+	// Impairments returns the ways in which each dependency of a node can fail, by the dependency's name.
+	Impairments() map[string][]Impairment
+	// LimitDisks gives each node a small disk of another size. end fails if a write has found no space.
+	LimitDisks(rnd *rand.Rand) (end func() error)
+	// StallSource keeps the records of a mirror's source from reaching the nodes.
+	StallSource(rnd *rand.Rand) (end func())
+}
+
+// An Impairment is a lasting fault, with the truth by which the cluster's reports are judged.
+type Impairment struct {
+	Name string
+	// Begin may return ErrNotNow. end also restarts the victim if it has stopped itself.
+	Begin func(victim Node, rnd *rand.Rand) (end func() error, err error)
+	Scope Scope
+	// StopsClients allows that clients are not served, and StopsChanges that topics cannot be created.
+	StopsClients, StopsChanges bool
+	// CopyGone reports whether the victim lacks a copy that the cluster counts on. It may be nil.
+	CopyGone func(victim Node) bool
+}
+
+// Scope says which nodes an Impairment affects. The others must keep their leases, and get no blame.
+type Scope int
+
+// The scopes.
+const (
+	OneNode Scope = iota
+	NoNode
+	AllNodes
+)
