@@ -28,6 +28,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 			gone[n.Node.Node] = true
 		}
 	}
+	broken := in.faultyLinks(func(_ int32, c Condition) []int32 { return slices.Concat(c.Lost, c.Impaired) })
 	var temporary, permanent groups
 	for i := range in.Partitions {
 		p := &in.Partitions[i]
@@ -36,7 +37,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 			if !slices.Contains(voters, node) {
 				continue
 			}
-			left := count(voters, func(id int32) bool { return !gone[id] && slices.Contains(p.caughtUp, id) })
+			left := connected(voters, broken, func(id int32) bool { return !gone[id] && slices.Contains(p.caughtUp, id) })
 			need, rule := in.needed(p, len(voters))
 			if left >= need {
 				continue
@@ -54,7 +55,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 		found = append(found, Obstacle{fmt.Sprintf("%s would take no records (%s): %s", g.count(), some(g.names()), g.cause), i >= len(temporary)})
 	}
 	if voters := in.etcdVoters(); slices.Contains(voters, node) {
-		left, need := count(voters, func(id int32) bool { return !gone[id] && in.etcdReady(id) }), len(voters)/2+1
+		left, need := connected(voters, broken, func(id int32) bool { return !gone[id] && in.etcdReady(id) }), len(voters)/2+1
 		if left < need {
 			found = append(found, Obstacle{
 				fmt.Sprintf("the embedded etcd would lose its quorum: it needs %d of %s, and %d would be ready", need, plural(len(voters), "member"), left),
@@ -63,6 +64,18 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 		}
 	}
 	return found
+}
+
+// connected returns the most usable voters that one of them reaches, itself included.
+func connected(voters []int32, broken []link, usable func(int32) bool) (most int) {
+	for _, leader := range voters {
+		if usable(leader) {
+			most = max(most, count(voters, func(id int32) bool {
+				return usable(id) && !slices.Contains(broken, link{min(id, leader), max(id, leader)})
+			}))
+		}
+	}
+	return most
 }
 
 // needed returns how many of a partition's voters must be in sync for acks=all, and the rule that says so.
