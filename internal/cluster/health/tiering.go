@@ -17,6 +17,7 @@ type StoreProblem struct {
 	Seconds    int64    `json:"seconds"`              // since that began
 	Partitions []string `json:"partitions,omitempty"` // topic/partition
 	More       int      `json:"more,omitempty"`       // partitions that are not listed
+	Peer       int32    `json:"peer,omitempty"`       // the node at fault, if it is not the reporting one
 }
 
 // Values of StoreProblem.Why. The first four are those of tiering.Operation.
@@ -75,7 +76,7 @@ func storeProblems(in *Input) (found []Finding) {
 				if p.Why != k.why {
 					continue
 				}
-				f.Nodes, f.Partitions, more = append(f.Nodes, id), append(f.Partitions, p.Partitions...), more+p.More
+				f.Nodes, f.Partitions, more = append(f.Nodes, cmp.Or(p.Peer, id)), append(f.Partitions, p.Partitions...), more+p.More
 				if p.Seconds > oldest.Seconds {
 					oldest = p
 				}
@@ -84,6 +85,7 @@ func storeProblems(in *Input) (found []Finding) {
 		if len(f.Nodes) == 0 {
 			continue
 		}
+		slices.Sort(f.Nodes)
 		slices.Sort(f.Partitions)
 		f.Nodes, f.Partitions = slices.Compact(f.Nodes), slices.Compact(f.Partitions)
 		f.What = fmt.Sprintf(k.what, named(f.Nodes))

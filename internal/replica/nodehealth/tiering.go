@@ -44,6 +44,9 @@ func summarize(problems []tiering.Problem, now time.Time) (all []health.StorePro
 			text := p.Err.Error()
 			at, all = len(all), append(all, health.StoreProblem{Why: why, Detail: text[:min(len(text), maxStoreDetail)], Seconds: int64(age.Seconds())})
 		}
+		if other, ok := errors.AsType[tiering.UnconfirmedError](p.Err); ok && len(all[at].Partitions) == 0 {
+			all[at].Peer = other.Node
+		}
 		if s := &all[at]; len(s.Partitions) < maxStorePartitions {
 			s.Partitions = append(s.Partitions, fmt.Sprintf("%s/%d", p.Partition.Topic, p.Partition.Index))
 		} else {

@@ -38,6 +38,14 @@ func TestMissingCopyOfLocalRecordsIsNoLoss(t *testing.T) {
 	}
 }
 
+func TestEvictionBlamesTheNodeThatCannotConfirm(t *testing.T) {
+	now := time.Now()
+	got := summarize([]tiering.Problem{{Operation: tiering.Evicting, Err: tiering.UnconfirmedError{Node: 3}, Since: now.Add(-time.Minute)}}, now)
+	if len(got) != 1 || got[0].Peer != 3 {
+		t.Errorf("got %+v, want node 3", got)
+	}
+}
+
 func TestProbesThatDisagreeMeanAnotherCopy(t *testing.T) {
 	now := time.Now()
 	got := summarize([]tiering.Problem{{Operation: tiering.Evicting, Err: tiering.ErrOtherCopy, Since: now.Add(-time.Minute)}}, now)

@@ -15,6 +15,16 @@ import (
 // ErrOtherCopy says that some nodes find an object, and others the store's marker without that object.
 var ErrOtherCopy = errors.New("another copy of the store")
 
+// UnconfirmedError says that another node holds up an eviction.
+type UnconfirmedError struct {
+	Node  int32
+	Cause string
+}
+
+func (e UnconfirmedError) Error() string {
+	return fmt.Sprintf("node %d cannot confirm them: %s", e.Node, e.Cause)
+}
+
 // evict gives up the oldest local segments that are due, as far as all nodes find them in the store now.
 // It reports whether any were due.
 func (j *job) evict(ctx context.Context) (found bool, err error) {
@@ -76,7 +86,7 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 		return stored, err
 	case len(miss)+len(fail) > 0:
 		r := append(miss, fail...)[0]
-		return stored, fmt.Errorf("node %d cannot confirm them: %s", r.Node, r.Error)
+		return stored, UnconfirmedError{r.Node, r.Error}
 	}
 	return stored, nil
 }
