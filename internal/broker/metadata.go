@@ -138,8 +138,8 @@ func (b *Broker) NodeID() int32 { return b.Self }
 
 // ControllerID is the winner, while it is known and alive.
 func (b *Broker) ControllerID() int32 {
-	if w := b.Store.View().Winner; w != nil && b.Monitor.Serving(w.Node) {
-		return w.Node
+	if node := b.Monitor.Controller(); node > 0 && b.Monitor.Serving(node) {
+		return node
 	}
 	return -1
 }

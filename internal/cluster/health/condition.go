@@ -54,6 +54,8 @@ type Condition struct {
 	ScarceSpace bool `json:"scarce_space,omitempty"`
 	// Etcd is nil without an embedded etcd, and from versions up to 0.2.0.
 	Etcd *EtcdMember `json:"etcd,omitempty"`
+	// Controller is the one that etcd names, while it reaches etcd.
+	Controller int32 `json:"controller,omitempty"`
 	// EtcdFaults are the etcd members that it does not use.
 	EtcdFaults []EtcdFault `json:"etcd_faults,omitempty"`
 	// Store has one entry for each way in which tiered storage fails.

@@ -138,6 +138,9 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 		own.Etcd = &health.EtcdMember{Ready: ready, Eligible: eligible, Voters: voters}
 	}
 	own.EtcdFaults = m.EtcdFaults()
+	if w := m.Store.View().Winner; w != nil && m.Store.Connected() {
+		own.Controller = w.Node
+	}
 	if len(own.Blocked) > maxBlocked {
 		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
 	}

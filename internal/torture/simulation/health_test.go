@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -111,5 +112,20 @@ func TestMetadataAcrossACutLink(t *testing.T) {
 		}
 		r.heal()
 		r.awaitHealthy()
+	})
+}
+
+func TestControllerWithoutEtcdNamesItsSuccessor(t *testing.T) {
+	simulated(t, 1, func(r *rig) {
+		controller := func(via int32) int32 {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(r.t.Context(), r.admin.Broker(int(via)))
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			return resp.ControllerID
+		}
+		old := controller(1)
+		defer setRule(r.net, simnet.Rule{Held: true}, routes(simnet.Host(old), etcdHost))()
+		r.await("the successor", func() bool { return controller(old) != old && controller(old) == controller(old%3+1) })
 	})
 }
