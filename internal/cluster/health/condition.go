@@ -91,12 +91,19 @@ const (
 // link is a pair of nodes, the lower id first.
 type link [2]int32
 
+func linkOf(a, b int32) link { return link{min(a, b), max(a, b)} }
+
+// brokenLinks are those that carry no data.
+func (in *Input) brokenLinks() []link {
+	return in.faultyLinks(func(_ int32, c Condition) []int32 { return slices.Concat(c.Lost, c.Impaired) })
+}
+
 // faultyLinks gathers the links between live nodes of which one end complains.
 func (in *Input) faultyLinks(complaints func(id int32, c Condition) []int32) (links []link) {
 	for id, c := range in.Conditions {
 		for _, peer := range complaints(id, c) {
 			if n := in.node(peer); n != nil && n.Alive {
-				links = append(links, link{min(id, peer), max(id, peer)})
+				links = append(links, linkOf(id, peer))
 			}
 		}
 	}

@@ -102,12 +102,15 @@ func leaderless(in *Input) (found []Finding) {
 
 // lagging finds replicas that are there and don't have everything.
 func lagging(in *Input) (found []Finding) {
-	var behind, moving groups
+	var behind, unreached, moving groups
+	broken := in.brokenLinks()
 	for i := range in.Partitions {
 		switch p := &in.Partitions[i]; {
 		case p.Leader < 0 || p.minority:
 		case p.Moving:
 			moving.add(p, "", "")
+		case slices.ContainsFunc(p.Lagging, func(id int32) bool { return slices.Contains(broken, linkOf(id, p.Leader)) }):
+			unreached.add(p, "", "", append(slices.Clip(p.Lagging), p.Leader)...)
 		case len(p.Lagging) > 0:
 			behind.add(p, "", "", p.Lagging...)
 		}
@@ -118,6 +121,13 @@ func lagging(in *Input) (found []Finding) {
 			What: fmt.Sprintf("%s under-replicated (%s): the replicas on %s are catching up", g.count(), some(g.names()), named(g.nodes)),
 			Do: fmt.Sprintf("wait; raftsman partition list --node %d --problems shows how many are left; if that does not fall, check that node's disk, network and log",
 				g.nodes[0]),
+		})
+	}
+	for _, g := range unreached {
+		found = append(found, Finding{
+			Kind: "partitions-under-replicated", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
+			What: fmt.Sprintf("%s under-replicated (%s): a link between %s fails", g.count(), some(g.names()), named(g.nodes)),
+			Do:   "check the network and DNS between these nodes",
 		})
 	}
 	for _, g := range moving {

@@ -28,7 +28,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 			gone[n.Node.Node] = true
 		}
 	}
-	broken := in.faultyLinks(func(_ int32, c Condition) []int32 { return slices.Concat(c.Lost, c.Impaired) })
+	broken := in.brokenLinks()
 	var temporary, permanent groups
 	for i := range in.Partitions {
 		p := &in.Partitions[i]
@@ -71,7 +71,7 @@ func connected(voters []int32, broken []link, usable func(int32) bool) (most int
 	for _, leader := range voters {
 		if usable(leader) {
 			most = max(most, count(voters, func(id int32) bool {
-				return usable(id) && !slices.Contains(broken, link{min(id, leader), max(id, leader)})
+				return usable(id) && !slices.Contains(broken, linkOf(id, leader))
 			}))
 		}
 	}
