@@ -88,16 +88,16 @@ func (r *Manager) openReplica(o *Replica, p cluster.Placement, settings partitio
 	defer r.update(id, func(g *groupState) { g.opening = false })
 	kind := r.kindOf(id)
 	o.Machine, err = kind.open(cfg, settings)
-	r.mu.Lock()
-	// A placeholder gets one attempt. If that failed, something else is corrupt.
-	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
-	r.mu.Unlock()
 	if err != nil {
 		return datadir.WithRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
 	if err := r.markLog(o.ID); err != nil {
 		return errors.Join(fmt.Errorf("open %s: %w", id, err), o.Close())
 	}
+	r.mu.Lock()
+	// Placeholders outlast failed attempts, each of which may find another corrupt segment.
+	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
+	r.mu.Unlock()
 	if len(p.Replicas) > 0 {
 		o.Group().SetTarget(target(p))
 	}

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -104,4 +107,39 @@ func TestNodeEndsWithoutItsRaftLog(t *testing.T) {
 			o.awaitLoss(1, files[0])
 		})
 	}
+}
+
+// Each attempt to open the shard meets more losses, among segments that the others have and that they have removed.
+func TestShardOpensAfterManyLosses(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, func(cfg *node.Config) { cfg.ShardsPerNode, cfg.SegmentBytes = 1, 16<<10 })
+	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	adm := kadm.NewClient(client)
+	_, err := adm.CreateTopic(t.Context(), 12, 3, nil, "v")
+	mustSucceed(t, err)
+	trims := kadm.Offsets{}
+	write := func() {
+		for i := range int32(48) {
+			mustSucceed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "v", Partition: i % 12, Value: make([]byte, 10<<10)}).FirstErr())
+			trims.AddOffset("v", i%6, 7, -1)
+		}
+	}
+	segments := func(id int32, name string) []string {
+		found, _ := filepath.Glob(filepath.Join(c.dataDir(id), "partitions/*/*/log", name))
+		return found
+	}
+	write()
+	c.Stop(3)
+	for _, name := range segments(3, "*.log") {
+		mustSucceed(t, os.Remove(name))
+	}
+	write()
+	_, err = adm.DeleteRecords(t.Context(), trims)
+	mustSucceed(t, err)
+	testwait.True(t, "the removal of the trimmed segments", func() bool { return len(segments(1, "*03.log"))+len(segments(2, "*03.log")) == 12 })
+	c.Restart(3)
+	testwait.True(t, "the repair", func() bool {
+		v, err := c.verify(1, node.VerifyOptions{})
+		return err == nil && len(v.differences)+len(v.incomplete) == 0
+	})
 }
