@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -125,11 +124,8 @@ func (p *Allocator) saveLocked() error {
 func (p *Allocator) Take(ctx context.Context) (int64, error) {
 	p.renew(ctx)
 	id, ok, err := p.local()
-	if errors.Is(err, syscall.ENOSPC) {
-		return p.takeUnrecorded(ctx)
-	}
 	if err != nil {
-		return 0, err
+		return p.takeUnrecorded(ctx, err)
 	}
 	if !ok {
 		first, err := p.alloc(ctx, producerBlock)
@@ -139,10 +135,10 @@ func (p *Allocator) Take(ctx context.Context) (int64, error) {
 		p.mu.Lock()
 		p.addLocked(first)
 		p.mu.Unlock()
-		if id, ok, err = p.local(); errors.Is(err, syscall.ENOSPC) {
-			return p.takeUnrecorded(ctx)
-		} else if err != nil || !ok { // others were quicker with all of it
-			return 0, errors.Join(errors.New("the producer ids ran out"), err)
+		if id, ok, err = p.local(); err != nil {
+			return p.takeUnrecorded(ctx, err)
+		} else if !ok { // others were quicker with all of it
+			return 0, errors.New("the producer ids ran out")
 		}
 	}
 	p.Replenish(ctx)
@@ -150,10 +146,10 @@ func (p *Allocator) Take(ctx context.Context) (int64, error) {
 }
 
 // takeUnrecorded serves from a new block that is never written to disk, so its use needs no record either.
-func (p *Allocator) takeUnrecorded(ctx context.Context) (int64, error) {
+func (p *Allocator) takeUnrecorded(ctx context.Context, diskErr error) (int64, error) {
 	first, err := p.alloc(ctx, producerChunk)
 	if err != nil {
-		return 0, fmt.Errorf("the disk is full, so producer ids must come from etcd: %w", err)
+		return 0, fmt.Errorf("%w; etcd has given no other ids: %w", diskErr, err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -171,3 +171,17 @@ func TestProducerIDsWithoutInodes(t *testing.T) {
 		p.Close()
 	}
 }
+
+func TestProducerIDsWithoutAWritableDisk(t *testing.T) {
+	p := openIDs(vfs.NewMem(), &counter{next: 1}) // its directory is missing
+	defer p.Close()
+	p.filling = true // the counter is for one goroutine
+	given := map[int64]bool{}
+	for range 3 * producerChunk {
+		id, err := p.Take(t.Context())
+		if err != nil || given[id] {
+			t.Fatalf("id %d after %d others: %v", id, len(given), err)
+		}
+		given[id] = true
+	}
+}
