@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/jobs"
 )
 
@@ -22,6 +24,8 @@ const (
 	vouchAfter = 1500 * time.Millisecond
 	// lostAfter is how long a peer must be down before the link counts as lost.
 	lostAfter = 3 * time.Second
+	// A ready peer that answers pings, and sends no report for unheardLooks looks, cannot connect to this node.
+	unheardLooks = 7
 	// A round trip above farRTT in farLooks looks in a row is slow.
 	farRTT   = 300 * time.Millisecond
 	farLooks = 4
@@ -36,11 +40,12 @@ type condition struct {
 
 	settingsCurrent time.Time // belongs to compareSettings
 
-	mu    sync.Mutex
-	down  map[int32]*outage
-	slow  map[int32]int // looks in a row with a slow round trip
-	etcd  error         // why the status was not written
-	since time.Time     // when that began
+	mu      sync.Mutex
+	down    map[int32]*outage
+	slow    map[int32]int // looks in a row with a slow round trip
+	unheard map[int32]int // looks in a row without a report
+	etcd    error         // why the status was not written
+	since   time.Time     // when that began
 }
 
 // Witnesses say who knows that a node runs.
@@ -147,11 +152,17 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	c := &m.condition
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	slow := make(map[int32]int)
+	slow, unheard := make(map[int32]int), make(map[int32]int)
 	for _, l := range m.Host.Net().Links() {
 		own.Reaches = append(own.Reaches, l.Node)
 		if l.Impaired {
 			own.Impaired = append(own.Impaired, l.Node)
+		}
+		if n := m.Store.View().Nodes[l.Node]; n.State == cluster.StateReady && n.Level >= featurelevel.Evidence && !l.Impaired && !m.InContact(l.Node) {
+			unheard[l.Node] = c.unheard[l.Node] + 1
+		}
+		if unheard[l.Node] >= unheardLooks {
+			own.Lost = append(own.Lost, l.Node)
 		}
 		if l.RTT > farRTT {
 			slow[l.Node] = c.slow[l.Node] + 1
@@ -163,7 +174,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 			own.FarMS[l.Node] = l.RTT.Milliseconds()
 		}
 	}
-	c.slow = slow
+	c.slow, c.unheard = slow, unheard
 	for _, peer := range slices.Sorted(maps.Keys(c.down)) {
 		if o := c.down[peer]; now.Sub(o.lost) >= lostAfter && !o.reached.IsZero() && now.Sub(o.reached) >= vouchAfter {
 			own.Lost = append(own.Lost, peer)

@@ -3,8 +3,12 @@
 package simulation
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -127,5 +131,29 @@ func TestControllerWithoutEtcdNamesItsSuccessor(t *testing.T) {
 		old := controller(1)
 		defer setRule(r.net, simnet.Rule{Held: true}, routes(simnet.Host(old), etcdHost))()
 		r.await("the successor", func() bool { return controller(old) != old && controller(old) == controller(old%3+1) })
+	})
+}
+
+// The other end still gets its pings answered.
+func TestHealthNamesANodeThatCannotConnect(t *testing.T) {
+	var blocked atomic.Bool
+	simulated(t, 1, func(r *rig) {
+		blocked.Store(true)
+		r.breaks(routes(1, 2))
+		for _, via := range r.nodes {
+			r.await(fmt.Sprint("the finding of ", via), func() bool {
+				return slices.ContainsFunc(r.health(via).Findings, func(f health.Finding) bool { return f.Kind == "link-down" })
+			})
+		}
+		blocked.Store(false)
+		r.awaitHealthy()
+	}, func(cfg *node.Config) {
+		open, self := cfg.Dial, cfg.NodeID
+		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if blocked.Load() && self == 1 && addr == simnet.Host(2).Addr(7070).String() {
+				return nil, &net.DNSError{Name: addr, IsNotFound: true}
+			}
+			return open(ctx, addr)
+		}
 	})
 }
