@@ -40,6 +40,7 @@ func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kaf
 	}
 	write := writeOf(w)
 	write.More = true
+	l.disk.InFlight(len(w.Batch))
 	queue := l.p.Append(write, func(r partition.AppendResult) {
 		l.disk.InFlight(-len(w.Batch))
 		if errors.Is(r.Err, partition.ErrNotLeader) {
@@ -48,12 +49,14 @@ func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kaf
 		}
 		done(appended(r))
 	})
-	l.disk.InFlight(len(w.Batch)) // only now, so that no batch is refused for its own size
 	if queue == nil {
 		return nil // a nil *Queue is not a nil Flusher
 	}
 	return queue
 }
+
+// Congested implements kafka.Congestible.
+func (l localPartition) Congested() bool { return l.disk.Congested(l.p.Group()) }
 
 // refused returns what to do with a refused batch once the leader is known.
 func (l localPartition) refused(w kafka.Write, err error, done func(kafka.AppendResult)) func(here bool) {

@@ -82,6 +82,8 @@ type produceOp struct {
 	x   *exchange
 	req *kmsg.ProduceRequest
 
+	waited time.Duration // in awaitRoom
+
 	mu    sync.Mutex
 	parts []producePart // in the request's order; not written once over
 	left  int
@@ -131,7 +133,7 @@ func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequ
 			if part := op.check(i, &info, err, p); part != nil && req.TransactionID != nil {
 				checked = append(checked, checkedBatch{index: i, part: part, records: p.Records})
 			} else if part != nil {
-				op.append(i, part, p.Records, 0, &queues)
+				op.append(ctx, i, part, p.Records, 0, &queues)
 			}
 			i++
 		}
@@ -205,7 +207,11 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 	return part
 }
 
-func (op *produceOp) append(i int, part Partition, batch []byte, number int64, queues *unflushed) {
+func (op *produceOp) append(ctx context.Context, i int, part Partition, batch []byte, number int64, queues *unflushed) {
+	if !op.awaitRoom(ctx, part, queues) {
+		op.settle(i, AppendResult{Err: kerr.RequestTimedOut})
+		return
+	}
 	// The batch aliases the request until it is committed or refused, also when
 	// the client no longer waits.
 	l := op.x.lease

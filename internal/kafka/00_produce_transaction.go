@@ -56,7 +56,7 @@ func (op *produceOp) enlist(ctx context.Context, batches []checkedBatch) {
 		if b.err != nil {
 			op.settle(b.index, AppendResult{Err: b.err})
 		} else {
-			op.append(b.index, b.part, b.records, b.number, &queues)
+			op.append(ctx, b.index, b.part, b.records, b.number, &queues)
 		}
 	}
 }

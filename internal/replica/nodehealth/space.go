@@ -173,7 +173,14 @@ func (m *Monitor) collectSpace(own health.Space) {
 func (m *Monitor) InFlight(bytes int) { m.inFlight.Add(int64(bytes)) }
 
 // Space describes the disks of a raft group's voters to its leader here, before a write. It does not block.
-func (m *Monitor) Space(g *replication.Group) partition.Space {
+func (m *Monitor) Space(g *replication.Group) partition.Space { return m.space(g, 0) }
+
+// Congested reports whether a raft group has room for more records only after those in flight are stored.
+func (m *Monitor) Congested(g *replication.Group) bool {
+	return m.space(g, m.inFlight.Load()).NoMajority && !m.Full() && !m.Space(g).NoMajority
+}
+
+func (m *Monitor) space(g *replication.Group, inFlight int64) partition.Space {
 	if m.Disks.short.Load() == nil || g == nil {
 		return partition.Space{}
 	}
@@ -183,7 +190,7 @@ func (m *Monitor) Space(g *replication.Group) partition.Space {
 		node, _ := m.Peers.NodeOf(id)
 		replicas = append(replicas, cluster.Replica{ID: id, Node: node})
 	}
-	return m.Disks.judge(replicas, m.inFlight.Load(), func() []uint64 { return g.InSync(followsWithin, func(uint64) bool { return true }) })
+	return m.Disks.judge(replicas, inFlight, func() []uint64 { return g.InSync(followsWithin, func(uint64) bool { return true }) })
 }
 
 // judge is Monitor.Space. inSync returns nil unless this node leads.
