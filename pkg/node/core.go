@@ -120,9 +120,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.clock.Now, Time: n.clock,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
 		InternalSegments: map[string]int64{coordinator.OffsetsTopic: n.volume.InternalSegment(), transactions.StateTopic: n.volume.InternalSegment()},
-		Space: func(g *replication.Group) partition.Space {
-			return n.monitor.Space(g)
-		},
+		Space:            func(g *replication.Group) partition.Space { return n.monitor.Space(g) },
 		Led: func(id cluster.RaftGroupID) bool {
 			l, ok := n.leaders.OfRaftGroup(id)
 			return ok && n.peers.Alive(l.Node)
@@ -175,7 +173,7 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
-		Tiering: n.tiering, LostLog: n.lostLog,
+		Tiering: n.tiering, Ledger: n.disks.Data, LostLog: n.lostLog,
 	}); err != nil {
 		return err
 	}

@@ -258,7 +258,7 @@ func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corrupt
 func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partition.CorruptError, fetch seglog.Fetch) (bool, error) {
 	if closed != nil {
 		r := m.in.Replicas
-		err := partition.RepairClosed(r.Fs, closed.Dir, closed.Segment, fetch)
+		err := partition.RepairClosed(r.Fs, m.in.Ledger, closed.Dir, closed.Segment, fetch)
 		if errors.Is(err, errLetGo) {
 			m.log.Info("a corrupt segment is below the other replicas' log start; opening the replica without it", "replica", key.replica, "segment", key.segment)
 			m.placeholders[key] = closed.Active // the others may have its later part

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -32,6 +33,7 @@ type Options struct {
 	Peers    *peers.Directory
 	Replicas *replica.Manager
 	Tiering  *tiering.Service
+	Ledger   *diskspace.Ledger
 	Logger   *slog.Logger
 	Now      func() time.Time
 	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.

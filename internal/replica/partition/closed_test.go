@@ -60,7 +60,7 @@ func TestClosedSoloIsRepaired(t *testing.T) {
 	}
 	e.prints(cfg.Dir, 1, true)(corrupt.Dir, corrupt.Segment.LastOffset, corrupt.Active)
 	good := valueOf(disk.Open("/elsewhere"))
-	e.is(RepairClosed(disk, corrupt.Dir, corrupt.Segment, func(_ int64, b []byte, off int64) (int, error) { return good.ReadAt(b, off) }), nil)
+	e.is(RepairClosed(disk, nil, corrupt.Dir, corrupt.Segment, func(_ int64, b []byte, off int64) (int, error) { return good.ReadAt(b, off) }), nil)
 	e.is(SettleSolo(cfg, cfg.Replica), nil)
 	e.prints(3)(valueOf(e.openSolo(cfg).Storage().Progress()).HighWatermark)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -41,8 +42,8 @@ func corruptSegment(err error, dir string, st seglog.State) *CorruptError {
 // RepairClosed replaces a corrupt segment of a partition that could not be opened. It accepts the
 // fetched bytes only if they match the checksum in the partition's own manifest, and quarantines the
 // old file.
-func RepairClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
-	return seglog.MendClosed(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment, fetch)
+func RepairClosed(fsys vfs.FS, ledger *diskspace.Ledger, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
+	return seglog.MendClosed(fsys, ledger, logDir(dir), vfs.Join(dir, damagedDir), segment, fetch)
 }
 
 // MakePlaceholder replaces a corrupt segment by a placeholder, so that the partition opens. Use it when

@@ -68,6 +68,8 @@ type Ledger struct {
 	failed            atomic.Pointer[time.Time]
 	state             atomic.Pointer[State]
 	promising         sync.Mutex
+	countsInodes      atomic.Bool // the file system has reported free ones
+	created           atomic.Bool // see createsFiles
 }
 
 // State returns the last measurement.
@@ -118,7 +120,22 @@ func (l *Ledger) inodes() (free, least int64) {
 		return 0, 0
 	}
 	left, total := vfs.Inodes(l.FS, l.Dir)
+	if left > 0 {
+		l.countsInodes.Store(true)
+	} else if total > 0 && !l.countsInodes.Load() && l.createsFiles() {
+		return 0, 0
+	}
 	return int64(min(left, 1<<62)), int64(min(total/8, maxFreeInodes))
+}
+
+// createsFiles recognizes a file system that always reports no free inodes, as some FUSE drivers do.
+func (l *Ledger) createsFiles() bool {
+	if name := vfs.Join(l.Dir, "inode.tmp"); !l.created.Load() {
+		f, err := l.FS.Create(name)
+		l.created.Store(err == nil && f.Close() == nil)
+		_ = l.FS.Remove(name) // an empty file does no harm
+	}
+	return l.created.Load()
 }
 
 func (l *Ledger) nearlyFull() bool {
@@ -159,6 +176,17 @@ func (l *Ledger) Promise(bytes, frees int64) error {
 		return ErrPromised
 	}
 	l.Owe(bytes)
+	return nil
+}
+
+// Fits returns an ENOSPC if so many bytes would reach into the floor.
+func (l *Ledger) Fits(bytes int64) error {
+	if l == nil || bytes <= 0 {
+		return nil
+	}
+	if free, ok := l.free(); ok && free-l.Floor < bytes {
+		return fmt.Errorf("%d bytes are needed, %d are free, and %d must stay free: %w", bytes, free, l.Floor, syscall.ENOSPC)
+	}
 	return nil
 }
 

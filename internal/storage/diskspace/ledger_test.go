@@ -78,3 +78,16 @@ func TestFailedWriteCountsAsFull(t *testing.T) {
 		expect.That(l.Measure().Level).Is(t, Ample)
 	})
 }
+
+type noFreeInodes struct{ *vfs.Mem }
+
+func (noFreeInodes) Inodes(string) (free, total uint64) { return 0, 1000 }
+
+func TestFileSystemThatReportsNoInodes(t *testing.T) {
+	l, mem := newLedger(0)
+	l.FS, l.Dir = noFreeInodes{mem}, "data"
+	mem.SetInodes(1)
+	expect.That(mem.MkdirAll("data"), l.Measure().Level).Is(t, nil, Critical)
+	mem.SetInodes(0)
+	expect.That(l.Measure().Level, l.Promise(1, 0)).Is(t, Ample, nil)
+}

@@ -255,7 +255,7 @@ func TestMendClosed(t *testing.T) {
 			if base, ok := SegmentBase(damage.File); !ok || base != info.Base {
 				t.Fatalf("damage is in %s, want segment %d", damage.File, info.Base)
 			}
-			if err := MendClosed(vfs.OS, l.dir, filepath.Join(filepath.Dir(l.dir), "damaged"), info, fromDir(whole)); err != nil {
+			if err := MendClosed(vfs.OS, nil, l.dir, filepath.Join(filepath.Dir(l.dir), "damaged"), info, fromDir(whole)); err != nil {
 				t.Fatal(err)
 			}
 			sameFile(t, name, filepath.Join(whole, filepath.Base(name)))

@@ -24,3 +24,11 @@ func TestLedgerKnowsUnwrittenBytes(t *testing.T) {
 	expect.That(l.Append(rigBytes(t, 1, 2), 1, 1), l.SyncTo(l.State()), owed()).Is(t, nil, nil, 0)
 	expect.That(l.Append(rigBytes(t, 2, 3), 2, 1), l.Close(), owed()).Is(t, nil, nil, 0)
 }
+
+func TestRepairLeavesTheFloor(t *testing.T) {
+	mem := vfs.NewMem()
+	ledger := &diskspace.Ledger{FS: mem, Limits: diskspace.Limits{Floor: 2000}}
+	mem.SetCapacity(2099)
+	fetch := func(_ int64, p []byte, _ int64) (int, error) { return len(p), nil }
+	expect.That(MendClosed(mem, ledger, "p/log", "p/damaged", SegmentInfo{Bytes: 100}, fetch), mem.Used()).Is(t, syscall.ENOSPC, 0)
+}

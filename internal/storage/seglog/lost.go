@@ -1,12 +1,10 @@
 package seglog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
-	"syscall"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -95,8 +93,8 @@ func (s *segment) rescue() error {
 		defer h.release()
 		from = h
 	}
-	if free, err := l.fs.Free(l.dir); err != nil || free/2 < uint64(s.written) {
-		return cmp.Or[error](err, syscall.ENOSPC)
+	if err := l.w.ledger.Fits(s.written); err != nil {
+		return err
 	}
 	to, err := l.fs.Create(s.name)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -49,7 +50,7 @@ func (l *Log) mend(base int64, aside string, fetch Fetch) (mended bool, err erro
 	} else if !errors.As(err, &damage) {
 		l.logger.Warn("a segment can't be read; treating it as corrupt", "base", base, "err", err)
 	}
-	fetched, err := fetchIntact(l.fs, aside, info, fetch)
+	fetched, err := fetchIntact(l.fs, l.w.ledger, aside, info, fetch)
 	if err != nil {
 		return false, err
 	}
@@ -74,7 +75,7 @@ func (s *segment) mended() {
 
 // fetchIntact leaves the segment's verified bytes in a file of aside, durably. It
 // goes on where an earlier call was cut off.
-func fetchIntact(fsys vfs.FS, aside string, info SegmentInfo, fetch Fetch) (name string, err error) {
+func fetchIntact(fsys vfs.FS, ledger *diskspace.Ledger, aside string, info SegmentInfo, fetch Fetch) (name string, err error) {
 	if err := makeDir(fsys, aside); err != nil {
 		return "", err
 	}
@@ -86,8 +87,11 @@ func fetchIntact(fsys vfs.FS, aside string, info SegmentInfo, fetch Fetch) (name
 	if err != nil {
 		return "", err
 	}
-	s := stager{fs: fsys, dir: aside, fetch: fetch, buf: make([]byte, stageBytes)}
-	err = s.fill(f, info)
+	s := stager{fs: fsys, dir: aside, fetch: fetch, ledger: ledger, buf: make([]byte, stageBytes)}
+	have, err := f.Size()
+	if err = errors.Join(err, ledger.Fits(info.Bytes-have)); err == nil {
+		err = s.fill(f, info)
+	}
 	if err == nil {
 		err = f.Sync()
 	}
@@ -149,7 +153,7 @@ func (l *Log) rewrite(name string, info SegmentInfo, aside, fetched string) erro
 		return fmt.Errorf("the active segment has lost its file, restart the node to have it repaired: %w", err)
 	}
 	size, err := f.Size()
-	if err == nil {
+	if err = errors.Join(err, l.w.ledger.Fits(size)); err == nil {
 		err = copyFile(l.fs, f, asideName(aside, name), size)
 	}
 	if err == nil {
@@ -225,7 +229,7 @@ func copyBytes(to, from vfs.File, size int64) error {
 
 // MendClosed is Mend for a log that is not open, because Open found the damage.
 // info is what its State says about the segment.
-func MendClosed(fsys vfs.FS, dir, aside string, info SegmentInfo, fetch Fetch) error {
+func MendClosed(fsys vfs.FS, ledger *diskspace.Ledger, dir, aside string, info SegmentInfo, fetch Fetch) error {
 	name := vfs.Join(dir, info.FileName())
 	if f, err := fsys.Open(name); err == nil {
 		err := errors.Join(proveFile(f, info), f.Close())
@@ -233,7 +237,7 @@ func MendClosed(fsys vfs.FS, dir, aside string, info SegmentInfo, fetch Fetch) e
 			return fsys.SyncDir(dir) // an earlier call may have failed at that
 		}
 	}
-	fetched, err := fetchIntact(fsys, aside, info, fetch)
+	fetched, err := fetchIntact(fsys, ledger, aside, info, fetch)
 	if err == nil {
 		err = exchange(fsys, name, aside, fetched)
 	}

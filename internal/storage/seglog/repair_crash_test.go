@@ -48,7 +48,7 @@ func mendCrash(t *testing.T, w *Writer, seed uint64, n int64, active, closed boo
 	}
 	mend := func() error {
 		if closed {
-			return MendClosed(mem, "p/log", "p/damaged", info, fetch)
+			return MendClosed(mem, nil, "p/log", "p/damaged", info, fetch)
 		}
 		mended, err := l.Mend(info.Base, "p/damaged", fetch)
 		if err == nil && !mended {
@@ -69,7 +69,7 @@ func mendCrash(t *testing.T, w *Writer, seed uint64, n int64, active, closed boo
 		return false
 	}
 	// The next start finds it damaged, or whole; a sealed one is not looked at.
-	if err := MendClosed(mem, "p/log", "p/damaged", info, fetch); err != nil {
+	if err := MendClosed(mem, nil, "p/log", "p/damaged", info, fetch); err != nil {
 		t.Fatalf("after a crash at operation %d: %v", n, err)
 	}
 	checkMended(t, mem, opts, st, info, name, whole)
@@ -162,7 +162,7 @@ func mendFailedSync(t *testing.T, w *Writer, r *rand.Rand, n int, active, closed
 	fetch := func(_ int64, p []byte, off int64) (int, error) { return copy(p, whole[off:]), nil }
 	mend := func() error {
 		if closed {
-			return MendClosed(opts.FS, "p/log", "p/damaged", info, fetch)
+			return MendClosed(opts.FS, nil, "p/log", "p/damaged", info, fetch)
 		}
 		_, err := l.Mend(info.Base, "p/damaged", fetch)
 		return err
@@ -187,7 +187,7 @@ func mendFailedSync(t *testing.T, w *Writer, r *rand.Rand, n int, active, closed
 	mem.Crash(nil)
 	opts.FS = mem
 	if ended { // the next start finds it damaged
-		err = MendClosed(mem, "p/log", "p/damaged", info, fetch)
+		err = MendClosed(mem, nil, "p/log", "p/damaged", info, fetch)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func TestUnreadableSector(t *testing.T) {
 	if damage := (*DamageError)(nil); !errors.As(err, &damage) || damage.File != name {
 		t.Fatalf("opened: %v", err)
 	}
-	if err := MendClosed(fsys, "p/log", "p/damaged", st.Segments[0], fetch); err != nil {
+	if err := MendClosed(fsys, nil, "p/log", "p/damaged", st.Segments[0], fetch); err != nil {
 		t.Fatal(err)
 	}
 	mustOpen(t, opts, st)
