@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -240,7 +241,7 @@ func (t *term) flush() {
 			records = append(records, t.writes[n].Records...)
 			n++
 		}
-		w := partition.Write{Batch: encodeBatch(records, t.now.UnixMilli(), txn)}
+		w := partition.Write{Batch: encodeBatch(records, t.now.UnixMilli(), txn), Membership: !slices.ContainsFunc(records, group.Record.IsOffset)}
 		if txn != nil {
 			w.Number = txn.Number
 		}

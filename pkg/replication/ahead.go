@@ -84,11 +84,16 @@ func (a *ahead) await(entries []*raft.Log) error {
 }
 
 // StoreLogs implements raft.LogStore.
-func (l groupLog) StoreLogs(logs []*raft.Log) error {
+func (l groupLog) StoreLogs(logs []*raft.Log) (err error) {
 	if err := l.group.stable.flush(); err != nil {
 		return err
 	}
 	l.group.owe(logs, 1)
+	defer func() {
+		if err != nil { // or refused entries would keep the log from getting the file that they need
+			l.group.owe(nil, 0)
+		}
+	}()
 	if l.group.ahead.may(logs) {
 		return l.group.ahead.log.QueueLogs(logs)
 	}

@@ -105,3 +105,6 @@ func (b *records) done() []Record {
 	}
 	return out
 }
+
+// IsOffset reports whether r stores or deletes a committed offset.
+func (r Record) IsOffset() bool { return len(r.Key) >= 2 && r.Key[0] == 0 && r.Key[1] <= keyOffset }

@@ -19,6 +19,8 @@ type Write struct {
 	// Term, unless 0, is the only raft term in which the write may be stored, so that a decision
 	// of one leadership cannot get into the log of a later one.
 	Term uint64
+	// Membership marks a group coordinator's write without offsets. Consumers cannot read without it.
+	Membership bool
 	// All is acks=all: the write also waits for min.insync.replicas replicas, or for all if there
 	// are fewer. It may fail with ErrTooFewInSync or ErrTooFewCopies.
 	All bool
@@ -81,6 +83,7 @@ func (p *Partition) commitCommand(command, data []byte) error {
 type appender struct {
 	p            *Partition
 	proposedSize atomic.Int64 // the segment size that was last proposed or applied
+	overdrawn    atomic.Int64 // see Space.admit
 	firstBatches firstBatches
 
 	// Queue.mu guards the fields below.
@@ -124,7 +127,7 @@ func (a *appender) enqueue(it pending) (err error) {
 		err = g.checkInSync(it.copies)
 	}
 	if err == nil {
-		err = a.p.space().admit(&it.Write)
+		err = a.p.space().admit(&it.Write, &a.overdrawn)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -35,14 +36,22 @@ func (p *Partition) space() Space {
 	return p.cfg.Space(p.group.opened())
 }
 
+// overdraft is how many bytes of Write.Membership a partition takes while space is exhausted.
+const overdraft = 32 << 10
+
 // admit refuses a write that would use up the space for recovery. Writes without records and the coordinators'
 // tombstones always pass: what exists bounds their number, and they are needed to free space.
-func (s Space) admit(w *Write) error {
+func (s Space) admit(w *Write, overdrawn *atomic.Int64) error {
 	switch fromCoordinator := w.Term != 0; {
 	case len(w.Batch) == 0:
 	case !fromCoordinator && s.NoMajority:
 		return errNoMajorityWithSpace
-	case fromCoordinator && s.Exhausted && !onlyTombstones(w.Batch):
+	case !fromCoordinator:
+	case !s.Exhausted:
+		overdrawn.Store(0)
+	case w.Membership && overdrawn.Load()+int64(len(w.Batch)) <= overdraft:
+		overdrawn.Add(int64(len(w.Batch)))
+	case !onlyTombstones(w.Batch):
 		return errExhausted
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,8 +40,15 @@ func TestSpaceAdmits(t *testing.T) {
 		"group deletion, exhausted": {exhausted, Write{Batch: batch(nil, nil), Term: 1}, nil},
 		"marker, exhausted":         {exhausted, Write{Marker: &Marker{}}, nil},
 	} {
-		if err := c.space.admit(&c.write); !errors.Is(err, c.want) {
+		if err := c.space.admit(&c.write, new(atomic.Int64)); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+	var overdrawn atomic.Int64
+	join := Write{Batch: batch(make([]byte, overdraft/2)), Term: 1, Membership: true}
+	for i, s := range []Space{exhausted, exhausted, low, exhausted} {
+		if err := s.admit(&join, &overdrawn); (err != nil) != (i == 1) {
+			t.Errorf("join %d: %v", i, err)
 		}
 	}
 }

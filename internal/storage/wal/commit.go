@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -198,6 +199,12 @@ func (c *committer) fits(r *request) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.reserveReleased && !slices.ContainsFunc(r.parts, func(p part) bool { return len(p.data) > 0 }) {
+		return room >= l.keptLocked()/2 // entries without data begin terms and free space
+	}
+	if l.reserveReleased && r.size <= pageSize {
+		return room >= l.keptLocked()/4*3 // small ones create raft groups and let consumers join
+	}
 	return room >= l.keptLocked()
 }
 
@@ -470,6 +477,14 @@ func (c *committer) advanceOversized(r *request) error {
 func (l *Log) keptLocked() int64 {
 	if l.next != nil || l.reserve != nil {
 		return 0
+	}
+	return l.voteRoomLocked()
+}
+
+// voteRoomLocked shrinks to several elections of each group once the reserve is released.
+func (l *Log) voteRoomLocked() int64 {
+	if l.reserveReleased {
+		return min(l.opts.kept(), l.opts.reserveSize()/6+int64(len(l.groups))*(3<<10))
 	}
 	return l.opts.kept()
 }

@@ -142,7 +142,7 @@ func (l *Log) rateLocked(live, credit int64) int64 {
 // copy has to let go of the file, which makes room, and to leave some for votes.
 func (l *Log) copyableLocked() int64 {
 	f := l.files[len(l.files)-1]
-	return max(l.opts.kept()/2, f.size-f.end-l.opts.kept())
+	return max(l.voteRoomLocked()/2, f.size-f.end-l.voteRoomLocked())
 }
 
 // copyRoom is what one copy may take: what is left of the current file, unless

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"sync/atomic"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -149,4 +150,45 @@ func TestReserveStaysForVotes(t *testing.T) {
 	for term := range uint64(4) { // more than the last file takes
 		must(t, g.Set([]byte("vote"), bytes.Repeat([]byte{byte(term)}, int(l.opts.kept()/8))))
 	}
+}
+
+func TestFullLogSharesItsReserve(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		m := newMem(t)
+		isLog := func(name string) bool { return strings.HasSuffix(name, ".wal") }
+		watched := vfs.NewWatched(vfs.NewCounted(m, func(string, string) {}), isLog, isLog)
+		l := settledAt(t, watched, 256<<10)
+		whole, last := m.Used(), uint64(0)
+		m.SetCapacity(whole)
+		store := func(size int) (n int) {
+			for ; l.Group(1).StoreLog(entry(last+1, 1, size)) == nil; n++ {
+				last++
+			}
+			return n
+		}
+		store(32000)
+		l.SetTight(true)
+		l.ReleaseReserve()
+		audit(t, l)
+		must(t, errors.Join(watched.Check(), l.Close()))
+		opts := small(m)
+		opts.FileSize = 256 << 10
+		l = open(t, opts)
+		l.SetTight(true)
+		l.ReleaseReserve()
+		equal(t, whole-m.Used(), 64<<10)
+		equal(t, store(32000), 4)
+		store(pageSize)
+		equal(t, store(1000) > 8, true)
+		store(1)
+		equal(t, store(0) > 100, true)
+		for term := range uint64(50) {
+			must(t, l.Group(1).SetUint64([]byte("CurrentTerm"), term+1))
+		}
+		must(t, l.Close())
+		m.SetCapacity(0)
+		got, err := settledAt(t, m, 256<<10).Group(1).LastIndex()
+		must(t, err)
+		equal(t, got, last)
+	})
 }

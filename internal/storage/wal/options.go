@@ -94,6 +94,9 @@ func (o *Options) maxRequest() int64 { return o.FileSize - dataOffset - batchHea
 
 func (o *Options) reserveSize() int64 { return min(maxReserve, o.FileSize) }
 
+// splitSize is what splitReserve leaves to the log.
+func (o *Options) splitSize() int64 { return roundToPage(o.reserveSize() / 4 * 3) }
+
 // kept is all of a reserve, unless files are as small as that.
 func (o *Options) kept() int64 { return min(maxReserve, o.FileSize/2) }
 

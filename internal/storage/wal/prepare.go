@@ -78,6 +78,10 @@ func (l *Log) nextJob() func() error {
 			return func() error { return l.discard(s) }
 		}
 		last := l.files[len(l.files)-1]
+		if s := l.reserve; l.reserveReleased && s != nil && l.next == nil && l.noSpace != nil && last.begun && last.size-last.end < l.opts.kept() {
+			l.reserve, l.noSpace = nil, nil // votes wait for the job
+			return func() error { return l.splitReserve(s, last.seq+1) }
+		}
 		if l.noSpace != nil && !l.again || !last.begun {
 			continue
 		}
@@ -175,6 +179,26 @@ func (l *Log) prepareNext(seq uint64) error {
 	l.handed -= size
 	l.work.Signal()
 	l.mu.Unlock()
+	return nil
+}
+
+// splitReserve makes the reserve the next file, and gives a quarter of it to the file system. Retention
+// needs both: room in the log for its entry and those before it, and room for a manifest.
+func (l *Log) splitReserve(s *spare, seq uint64) (err error) {
+	f := &logFile{file: s.file, size: l.opts.splitSize(), path: l.path(seq), stale: s.stale}
+	if err = s.file.Truncate(f.size); err == nil { // first, because a log file that shrinks counts as lost
+		f.life, err = l.name(s, seq)
+	}
+	if err == nil {
+		err = l.mustEnd(seq)
+	}
+	if err != nil {
+		return errors.Join(err, s.file.Close())
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.next = f
+	l.work.Signal()
 	return nil
 }
 

@@ -73,7 +73,7 @@ func (l *Log) SetTight(on bool) {
 }
 
 // ReleaseReserve gives the reserve's space to the file system until SetTight(false), for writes that will
-// free more. It does nothing unless the disk is tight and the log's other files have room for votes.
+// free more. It does nothing unless the disk is tight. A log that is full itself takes three quarters.
 func (l *Log) ReleaseReserve() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

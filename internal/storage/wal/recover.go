@@ -84,7 +84,7 @@ func (l *Log) adopt(set []*source, last *source, torn *bad) error {
 		switch {
 		case s.begun:
 			l.files = append(l.files, f)
-		case l.next == nil && s.size == l.opts.FileSize && i == len(set)-1:
+		case l.next == nil && (s.size == l.opts.FileSize || s.size == l.opts.splitSize()) && i == len(set)-1:
 			l.next = f
 		default:
 			if i < len(set)-1 {
@@ -225,6 +225,8 @@ func (l *Log) openSpares(names []string) error {
 		case err != nil:
 			return errors.Join(fmt.Errorf("open %s: %w", path, err), f.Close())
 		case name == reserveName && size == l.opts.reserveSize():
+			l.reserve = s
+		case name == reserveName && size == l.opts.splitSize() && f.Preallocate(l.opts.reserveSize()) == nil: // a crash in splitReserve
 			l.reserve = s
 		case name != reserveName && size == l.opts.FileSize && len(l.spares) < maxSpares:
 			l.spares = append(l.spares, s)
