@@ -121,7 +121,7 @@ func TestRepairWithFailures(t *testing.T) {
 			r.edit(logName(base), setByte(80, 9))
 			corrupt := readFileOf(t, d, "log/"+logName(base))
 			wantDamage(t, errOf(r.Read(base, 1, true, 6)))
-			if !d.Try(t, "^read log", func() error { return errOf(r.Mend(base, "aside", pin.ReadAt)) }) {
+			if !d.Try(t, "^(read|stat) log", func() error { return errOf(r.Mend(base, "aside", pin.ReadAt)) }) {
 				return
 			}
 			r.holds(0, 6)
