@@ -3,8 +3,8 @@ package wal
 import (
 	"bytes"
 	"errors"
-	"sync/atomic"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
