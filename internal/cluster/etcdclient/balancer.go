@@ -186,6 +186,7 @@ func (p *pool) connectLocked(e *endpoint, addr string) {
 		m.name = "behind the proxy " + addr
 	}
 	var err error
+	//lint:ignore SA1019 only several addresses are deprecated, and there is no replacement
 	m.sub, err = p.cc.NewSubConn([]resolver.Address{target}, balancer.NewSubConnOptions{StateListener: func(s balancer.SubConnState) { p.changed(m, s) }})
 	if err != nil {
 		return // the client is closing
