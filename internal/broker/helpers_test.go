@@ -13,7 +13,7 @@ import (
 // bareBroker is that of node 1, which has no replicas and reaches no other node.
 func bareBroker(store *cluster.Store) *Broker {
 	return New(Options{
-		Self: 1, Store: store, Peers: peers.NewDirectory(peers.Options{Self: 1}), Changes: new(peers.Notifier), Replicas: new(replica.Manager), Monitor: new(nodehealth.Monitor),
+		Self: 1, Store: store, Peers: peers.NewDirectory(peers.Options{Self: 1}), Changes: new(peers.Notifier), Replicas: new(replica.Manager), Monitor: &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}},
 		Leaders: peers.NewLeaders(1, nil, nil, func([]peers.PartitionID) {}, nil),
 	})
 }

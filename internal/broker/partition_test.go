@@ -121,7 +121,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	}
 	again := func(peers.PartitionID) (here, elsewhere bool) { <-elected; return true, false }
 	answer := make(chan error, 1)
-	localPartition{p: p, disk: &nodehealth.Monitor{}, redirects: &redirects{known: again}}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { answer <- r.Err })
+	localPartition{p: p, disk: &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}}, redirects: &redirects{known: again}}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { answer <- r.Err })
 	if err := <-answer; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the producer is told: %v", err)
 	}
