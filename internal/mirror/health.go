@@ -18,6 +18,8 @@ const (
 	healthGrace = 30 * time.Second
 	// healthMaxLag applies once a partition's first copy is complete.
 	healthMaxLag = 5 * time.Minute
+	// orphanScan is the interval between searches of all partitions, which are a large part of an idle node's work.
+	orphanScan = 10 * time.Second
 	// These keep the report small that a node sends to each peer every second.
 	maxProblemsPerKind, maxProblemPartitions, maxProblemDetail = 5, 10, 400
 )
@@ -34,7 +36,8 @@ type HealthCheck struct {
 	Copies LocalCopies
 	Latest func() []report.Mirror // Service.Latest
 
-	failing map[failingPart]time.Time // since when
+	failing   map[failingPart]time.Time // since when
+	noOrphans time.Time                 // when a search last found none
 }
 
 // failingPart is a partition with unknown lag or, without one, a mirror whose source fails.
@@ -58,8 +61,13 @@ func (h *HealthCheck) Problems(now time.Time, v *cluster.View, local []*replica.
 	for _, m := range h.Latest() {
 		r.checkMirror(m)
 	}
-	for _, p := range local {
-		r.checkOrphan(v, p)
+	if others := len(r.problems); now.Sub(h.noOrphans).Abs() >= orphanScan {
+		for _, p := range local {
+			r.checkOrphan(v, p)
+		}
+		if len(r.problems) == others {
+			h.noOrphans = now
+		}
 	}
 	h.failing = r.failing
 	return r.result()
