@@ -11,12 +11,16 @@ import (
 )
 
 // checkUnreserved refuses the automatic creation of a topic that a mirror may still create. Clients retry.
+// It refuses any creation of a topic that a switch would have to seal.
 func checkUnreserved(v *cluster.View, spec kafka.CreateTopicSpec) error {
-	if !spec.Automatic || v.MirrorLevel() != nil {
+	if v.MirrorLevel() != nil {
 		return nil
 	}
 	for name, m := range v.Mirrors {
-		if !m.Promoted && m.Matches(spec.Name) {
+		if m.Sealing() && m.Matches(spec.Name) && !spec.Automatic && v.Topics.Get(spec.Name).ID == "" {
+			return kafka.Errorf(kerr.PolicyViolation, "Topic %s matches mirror %s, whose topics are sealed for a switch: create it on the new primary.", spec.Name, name)
+		}
+		if spec.Automatic && !m.Promoted && m.Matches(spec.Name) {
 			return kafka.Errorf(kerr.UnknownTopicOrPartition, "Topic %s matches mirror %s, so it is not created automatically: create it at the source, or explicitly here.", spec.Name, name)
 		}
 	}

@@ -29,6 +29,8 @@ func (k Keys) Mirror(name string) string { return k.base + string(kindMirror) + 
 type Mirror struct {
 	From   []string `json:"from"`             // HOST:PORT of some of the source's brokers
 	Topics []string `json:"topics,omitempty"` // names or patterns (path.Match); none means all
+	// Exclude has names or patterns that Topics does not select after all.
+	Exclude []string `json:"exclude,omitempty"`
 	// Credentials names a profile in each node's --mirror-credentials-dir.
 	Credentials string `json:"credentials,omitempty"`
 	ACLs        bool   `json:"acls,omitempty"`
@@ -50,6 +52,8 @@ type Mirror struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	// Promoted says that the whole mirror was promoted. It then only watches for late records.
 	Promoted bool `json:"promoted,omitempty"`
+	// Switch is zero unless the mirror has taken part in one.
+	Switch Switch `json:"switch,omitzero"`
 	// Refused says why the last put had no effect.
 	Refused string `json:"refused,omitempty"`
 
@@ -72,30 +76,46 @@ type TopicMirror struct {
 	ClusterID string           `json:"cluster_id,omitempty"` // of the source
 	TopicID   string           `json:"topic_id,omitempty"`   // at the source, as a UUID
 	State     MirrorTopicState `json:"state"`
+	// Generation counts the topic's seals. Partitions ignore what an earlier generation says.
+	Generation int64 `json:"generation,omitempty"`
 }
 
 // MirrorTopicState is how far a mirrored topic's promotion has come.
 type MirrorTopicState string
 
-// The states of a mirrored topic. Only TopicPromoted is final.
+// The states of a mirrored topic. Within a generation, none leads back to TopicSealed, and TopicPromoted is final.
 const (
+	TopicSealed    MirrorTopicState = "sealed"    // a switch has stopped writes, and nothing is copied yet
 	TopicMirrored  MirrorTopicState = "mirrored"  // producers are refused
 	TopicPromoting MirrorTopicState = "promoting" // copying continues, and producers retry
 	TopicPromoted  MirrorTopicState = "promoted"  // each leader opens its partition to producers
 )
 
-// Active reports whether the topic is mirrored and not yet promoted.
-func (m TopicMirror) Active() bool { return m.State == TopicMirrored || m.State == TopicPromoting }
+// Active reports whether the topic is sealed or mirrored, and not yet promoted.
+func (m TopicMirror) Active() bool {
+	return m.State == TopicMirrored || m.State == TopicPromoting || m.State == TopicSealed
+}
+
+// Detached returns the value for a writable topic that no mirror watches.
+func (m TopicMirror) Detached() TopicMirror {
+	return TopicMirror{State: TopicPromoted, Generation: m.Generation}
+}
 
 // reverts reports whether m would make a topic forget its mirror or its promotion.
 func (m TopicMirror) reverts(last TopicMirror) bool {
+	if m.Generation != last.Generation {
+		return m.Generation < last.Generation
+	}
+	if last.State == TopicSealed {
+		last.TopicID = m.TopicID
+	}
 	return last.State != "" && m.State != TopicPromoted && (!m.Active() || !last.Active() ||
 		m.Name != last.Name || m.ClusterID != last.ClusterID || m.TopicID != last.TopicID)
 }
 
 // Matches reports whether the mirror's patterns select a topic. They never select an internal one.
 func (m Mirror) Matches(topic string) bool {
-	return !strings.HasPrefix(topic, "__") && matchesAny(m.Topics, topic)
+	return !strings.HasPrefix(topic, "__") && matchesAny(m.Topics, topic) && (len(m.Exclude) == 0 || !matchesAny(m.Exclude, topic))
 }
 
 func matchesAny(patterns []string, topic string) bool {

@@ -95,7 +95,7 @@ func checkPattern(pattern string) error {
 
 func (m Mirror) clone() Mirror {
 	m.From, m.Topics, m.Config = slices.Clone(m.From), slices.Clone(m.Topics), maps.Clone(m.Config)
-	if m.Promote != nil {
+	if m.Exclude = slices.Clone(m.Exclude); m.Promote != nil {
 		m.Promote = new(*m.Promote)
 		m.Promote.Topics = slices.Clone(m.Promote.Topics)
 	}
@@ -119,6 +119,19 @@ func (p Promotion) after(old *Promotion) *Promotion {
 	return &p
 }
 
+// fitSwitch checks an operator's change during a switch. At the target, a resume or a forced promotion cancels it.
+func (m *Mirror) fitSwitch(last Mirror) error {
+	switch changed := !reflect.DeepEqual(last.Promote, m.Promote); {
+	case !last.Switching() && !last.Sealing():
+	case m.Paused, !slices.Equal(last.Topics, m.Topics), !slices.Equal(last.Exclude, m.Exclude),
+		changed && m.Promote != nil && (!m.Promote.Force || len(m.Promote.Topics) > 0):
+		return busyf("a switch is under way: finish or cancel it with raftsman mirror switch, or force the promotion of all topics if the other cluster is lost")
+	case changed && last.Switching():
+		m.Switch.State = SwitchCancelled
+	}
+	return nil
+}
+
 // changeMirror returns the value to store when an operator changes last, which is zero for a new mirror,
 // into next.
 func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
@@ -128,7 +141,10 @@ func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
 	if last.ClusterID != "" && next.ClusterID != last.ClusterID {
 		return last, fmt.Errorf("%w: the source's cluster id cannot change; create another mirror", ErrInvalidMirror)
 	}
-	next.ID, next.Refused = last.ID, ""
+	next.ID, next.Refused, next.Switch = last.ID, "", last.Switch
+	if err := next.fitSwitch(last); err != nil {
+		return last, err
+	}
 	if plain := withoutUnits(next.Config); plain != nil {
 		next.Config = plain
 	}

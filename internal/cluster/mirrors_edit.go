@@ -116,7 +116,7 @@ func (s *Store) releaseMirror(ctx context.Context, v *View, name string, rev int
 		topics = append(topics, TopicName{topic, t.ID})
 	}
 	errs, _ := s.editTopics(ctx, "detach topic", topics, func(_ int, t *Topic) error {
-		t.Mirror = TopicMirror{State: TopicPromoted}
+		t.Mirror = t.Mirror.Detached()
 		return nil
 	}, also)
 	b.delete(s.keys.Mirror(name), rev)

@@ -102,7 +102,7 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 		return t, false, err
 	}
 	switch m := typed.Mirror; {
-	case m == nil:
+	case m == nil, typed.ID != "" && m.Generation < last.Mirror.Generation: // an outdated copy must not undo a switch
 	case m.State == TopicPromoted && last.Mirror.State != "":
 		t.Mirror.State = TopicPromoted
 	case typed.ID == "": // a complete value may be an outdated copy, whose other changes count
@@ -219,7 +219,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 		err = b.put(f.s.keys.Deleted(t.ID), 0, f.s.tombstone(v, name, t))
 	} else {
 		if _, exists := v.Mirrors[t.Mirror.Name]; !exists && t.Mirror.State == TopicPromoted {
-			t.Mirror = TopicMirror{State: TopicPromoted}
+			t.Mirror = t.Mirror.Detached()
 		}
 		t.TieringEpoch = v.TieringEpoch(history.last, t.Config)
 		err = b.put(key, kv.ModRevision, t)

@@ -46,6 +46,8 @@ const (
 	ShareGroups = 6
 	// Evidence has the messages, entries and objects with which nodes check a deletion before they make it.
 	Evidence = 7
+	// Switches has sealed topics, generations of mirrored partitions, and the fields that mirrors' keys gained with them.
+	Switches = 7
 )
 
 // Node is a node as its level is judged.

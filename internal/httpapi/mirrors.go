@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/switchover"
 )
 
 // Mirrors manages the copies of other clusters. mirror.Service documents the methods.
@@ -17,6 +18,7 @@ type Mirrors interface {
 	Resume(ctx context.Context, name string) error
 	Promote(ctx context.Context, name string, p cluster.Promotion) error
 	Delete(ctx context.Context, name string) error
+	Switch(ctx context.Context, name string, req switchover.Request) (switchover.Site, error)
 	List(ctx context.Context) ([]report.Mirror, error)
 	Status(ctx context.Context, name string, partitions bool) (report.Mirror, error)
 }
@@ -107,6 +109,9 @@ func mirrors(mux routes, opts Options) {
 	}))
 	route("POST /mirrors/{name}/promote", http.StatusOK, withBody(func(ctx context.Context, name string, p cluster.Promotion) (any, error) {
 		return MirrorChanged{name, "promoting"}, m.Promote(ctx, name, p)
+	}))
+	route("POST /mirrors/{name}/switch", http.StatusOK, withBody(func(ctx context.Context, name string, req switchover.Request) (any, error) {
+		return m.Switch(ctx, name, req)
 	}))
 	for verb, change := range map[string]func(context.Context, string) error{"pause": m.Pause, "resume": m.Resume, "delete": m.Delete} {
 		route("POST /mirrors/{name}/"+verb, http.StatusOK, func(r *http.Request, name string) (any, error) {

@@ -76,6 +76,7 @@ var rules = map[string]rule{
 	"POST /mirrors/{name}/pause":    alters,
 	"POST /mirrors/{name}/resume":   alters,
 	"POST /mirrors/{name}/promote":  alters,
+	"POST /mirrors/{name}/switch":   alters,
 	"POST /mirrors/{name}/delete":   alters,
 
 	"GET /cluster/view":              super,

@@ -22,6 +22,8 @@ import (
 
 const (
 	roundTimeout = 2 * time.Minute
+	// switchInterval is the shortest pause between the rounds of a switch.
+	switchInterval = 50 * time.Millisecond
 	// freshFor is how long the source's ends determine the lag after the next round is due.
 	freshFor = 10 * time.Second
 )
@@ -34,15 +36,16 @@ type follower struct {
 	log      *slog.Logger
 
 	// These belong to run.
-	client  *kgo.Client // nil after a failure, so that the credentials are read again
-	offsets *offsets.Follower
-	still   stillness
+	client    *kgo.Client // nil after a failure, so that the credentials are read again
+	offsets   *offsets.Follower
+	still     stillness
+	changedAt time.Time // when the mirror's key last changed
 
 	// term.mu guards these.
 	observed   observation
 	freshUntil time.Time
 	meter      meter
-	opened     map[string]bool // see openedIn
+	opened     map[string]int64 // see openedIn
 }
 
 // A round is one pass over a mirror's topics, groups and ACLs.
@@ -59,6 +62,7 @@ type round struct {
 func (f *follower) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		rev := f.opts.Store.View().Mirrors[f.name].ModRevision
+		f.changedAt = time.Now()
 		ctx, cancel := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -105,6 +109,9 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 		size += int(t.Partitions)
 	}
 	rest := restAfter(time.Since(began), size+len(r.result.Groups))
+	if r.mirror.Switching() || r.mirror.Sealing() { // clients cannot write
+		rest = min(rest, max(switchInterval, time.Since(f.changedAt)/8))
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil && f.observed.SourceError == "" {
@@ -126,7 +133,11 @@ func (r *round) skipsSource() bool {
 
 // advance does a round's work. It returns the source's errors, and reports the others as findings.
 func (r *round) advance(ctx context.Context) (err error) {
-	if r.settlePromotion(ctx); ctx.Err() != nil || r.skipsSource() {
+	if r.settlePromotion(ctx); ctx.Err() != nil || r.skipsSource() || r.mirror.Dormant() {
+		return nil
+	}
+	if r.mirror.Sealing() {
+		r.seal(ctx)
 		return nil
 	}
 	if r.client == nil {
@@ -149,6 +160,7 @@ func (r *round) advance(ctx context.Context) (err error) {
 		r.report(r.planner().lateTopics(r.source)...)
 		return nil
 	}
+	r.reverse(ctx)
 	r.syncTopics(ctx)
 	r.result.Ends = r.listEnds(ctx)
 	local := r.gather(ctx, r.view, r.name)

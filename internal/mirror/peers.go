@@ -131,6 +131,9 @@ func mergeProgress(v *cluster.View, mirror string, nodes []progress) map[string]
 	for _, led := range nodes {
 		for id, reports := range led {
 			for _, r := range reports {
+				if r.Generation < v.Topics.Get(r.Topic).Mirror.Generation { // its leader has not seen the seal
+					r = report.Partition{Topic: r.Topic, Partition: r.Partition, Leader: r.Leader, State: report.Starting, Generation: r.Generation}
+				}
 				if all := byID[id]; r.Partition >= 0 && int(r.Partition) < len(all) && supersedes(r, all[r.Partition]) {
 					all[r.Partition] = r
 				}
@@ -142,6 +145,9 @@ func mergeProgress(v *cluster.View, mirror string, nodes []progress) map[string]
 
 // supersedes chooses between the reports of a leader and of a deposed one.
 func supersedes(r, other report.Partition) bool {
+	if r.Generation != other.Generation {
+		return r.Generation > other.Generation
+	}
 	return other.Leader == noLeader || r.State == report.Promoted ||
 		other.State != report.Promoted && (r.End > other.End || r.End == other.End && r.State == report.Halted)
 }

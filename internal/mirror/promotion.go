@@ -39,14 +39,17 @@ func (r *round) settlePromotion(ctx context.Context) {
 	opened := r.openedTopics()
 	for _, name := range activeTopics(r.view, r.name) {
 		t, state := r.view.Topics.Get(name), wantedState(m, name)
-		if m.Promoted || opened[t.ID] { // etcd was restored from before the promotion
+		if generation, is := opened[t.ID]; m.Promoted || is && generation >= t.Mirror.Generation { // etcd was restored from before the promotion
 			state = cluster.TopicPromoted
 		}
-		if state != t.Mirror.State {
+		if state != t.Mirror.State && (t.Mirror.State != cluster.TopicSealed || state == cluster.TopicPromoted) {
 			topics, states = append(topics, cluster.TopicName{Name: name, ID: t.ID}), append(states, state)
 		}
 	}
 	errs, rev := r.writer.EditTopics(ctx, topics, func(i int, t *cluster.Topic) error {
+		if t.Mirror.State == cluster.TopicSealed && !m.Sealing() { // it has no counterpart
+			t.Mirror = t.Mirror.Detached()
+		}
 		t.Mirror.State = states[i]
 		return nil
 	})
@@ -60,18 +63,18 @@ func (r *round) settlePromotion(ctx context.Context) {
 	}
 }
 
-func (r *round) openedTopics() map[string]bool {
+func (r *round) openedTopics() map[string]int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.opened
 }
 
-// openedIn returns the ids of the unpromoted topics that have a promoted partition.
-func openedIn(v *cluster.View, local map[string][]report.Partition) map[string]bool {
-	ids := map[string]bool{}
+// openedIn returns the generations of the unpromoted topics that have a promoted partition, by id.
+func openedIn(v *cluster.View, local map[string][]report.Partition) map[string]int64 {
+	ids := map[string]int64{}
 	for name, partitions := range local {
 		if t := v.Topics.Get(name); t.Mirror.Active() && slices.ContainsFunc(partitions, func(p report.Partition) bool { return p.State == report.Promoted }) {
-			ids[t.ID] = true
+			ids[t.ID] = t.Mirror.Generation
 		}
 	}
 	return ids
@@ -123,7 +126,9 @@ func (r *round) complete(selected map[string][]report.Partition) bool {
 	for _, reason := range obstacles(selected, ends) {
 		r.wait("%s", reason)
 	}
-	if r.still.observe(time.Now(), ends) < stillFor {
+	if r.mirror.Switching() {
+		r.awaitSeal(selected)
+	} else if r.still.observe(time.Now(), ends) < stillFor {
 		if r.still.moved != "" {
 			r.wait("the source must take no records for %v, and topic %s has changed: stop its producers", stillFor, r.still.moved)
 		} else {

@@ -5,6 +5,8 @@
 //	follower   the controller's rounds for one mirror           follower.go, topics.go, promotion.go
 //	planner    the local topics that the source's ones call for plan.go
 //
+// switch.go and seal.go have one cluster's part of a switch; see package switchover.
+//
 // A promotion takes these steps. Each is in etcd before the next begins, so any controller can continue.
 //
 //  1. An operator sets Mirror.Promote.
@@ -47,16 +49,24 @@ type Options struct {
 	Self      int32
 	ClusterID string // as Kafka clients see it
 
-	Sources  source.Connector
-	Store    *cluster.Store
-	Net      peers.Transport
-	Peers    *peers.Directory
-	Replicas *replica.Manager
-	Broker   *broker.Broker
-	Copier   *copier.Copier
-	Offsets  *offsets.Service
-	Logger   *slog.Logger
-	Audit    func(audit.Event)
+	Sources      source.Connector
+	Store        *cluster.Store
+	Net          peers.Transport
+	Peers        *peers.Directory
+	Replicas     *replica.Manager
+	Broker       *broker.Broker
+	Copier       *copier.Copier
+	Offsets      *offsets.Service
+	Coordinators Coordinators
+	Logger       *slog.Logger
+	Audit        func(audit.Event)
+}
+
+// Coordinators are the cluster's group and transaction coordinators.
+type Coordinators interface {
+	// Seal returns nil once the group offsets of a mirror's sealed topics are final, and no transaction has
+	// records or offsets pending for them. Otherwise it says what is left. With abort, it aborts those transactions.
+	Seal(ctx context.Context, v *cluster.View, mirror string, abort bool) error
 }
 
 // A Service manages mirrors from any node. Its errors wrap cluster.ErrMirrorUnknown, ErrMirrorExists,

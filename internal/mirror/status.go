@@ -91,11 +91,15 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 	m := v.Mirrors[name]
 	r := report.Mirror{
 		Name: name, From: append([]string{}, m.From...), Patterns: append([]string{}, m.Topics...), Credentials: m.Credentials, ClusterID: m.ClusterID,
+		Switch:      report.Switch{ID: m.Switch.ID, State: string(m.Switch.State), Ends: m.Switch.Ends},
 		SourceError: o.SourceError, Summary: emptySummary(), OffsetsPerSecond: o.Rate, GroupsUnknown: !o.GroupsRead,
 		Topics: []report.Topic{}, Groups: append([]report.Group{}, o.Groups...), Findings: append(keyFindings(v, name), o.Findings...),
 	}
 	for _, topic := range slices.Sorted(maps.Keys(local)) {
 		t := describeTopic(topic, v.Topics.Get(topic).Mirror, local[topic], o, partitions)
+		if m.Dormant() { // the source follows this cluster, and reports what has diverged
+			t.Late = 0
+		}
 		if t.Late > 0 {
 			r.Findings = append(r.Findings, finding(report.Warning, "late-records", topic,
 				"the source has %d offsets that were not copied before the promotion: stop its producers, and produce those records again here", t.Late))
@@ -108,6 +112,8 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 		r.State = "promoted"
 	case m.Promote != nil:
 		r.State, r.Waiting = "promoting", o.Waiting
+	case m.Sealing():
+		r.State, r.Waiting = "sealed", o.Waiting
 	case m.Paused || m.ID == "":
 		r.State = "paused"
 	default:

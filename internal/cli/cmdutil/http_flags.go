@@ -25,8 +25,9 @@ import (
 // HTTPFlags say how to reach a node through HTTP.
 type HTTPFlags struct {
 	found      resolved
-	preferred  int  // the one that answered last, to be asked first
-	noMajority bool // a search has found only nodes in a minority, and is not repeated
+	namedBy    string // where the addresses come from, if not from the usual flags
+	preferred  int    // the one that answered last, to be asked first
+	noMajority bool   // a search has found only nodes in a minority, and is not repeated
 	// SkipOldNodes makes Call ask the next node after a 404, for a route that a release lacks.
 	SkipOldNodes bool
 	// NodeTimeout, unless it is 0, is how long each node may take to respond.
@@ -151,10 +152,11 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 	if status != 0 {
 		return status, body, nil
 	}
+	namedBy := cmp.Or(h.namedBy, "--http or RAFTSMAN_HTTP")
 	if len(failed) == 1 {
-		return 0, nil, UnreachableError{fmt.Errorf("can't reach the node at %s; is it running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", failed[0])}
+		return 0, nil, UnreachableError{fmt.Errorf("can't reach the node at %s; is it running? %s name the nodes' HTTP addresses", failed[0], namedBy)}
 	}
-	return 0, nil, UnreachableError{fmt.Errorf("no node responds:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
+	return 0, nil, UnreachableError{fmt.Errorf("no node responds:\n  %s\nare they running? %s name the nodes' HTTP addresses", strings.Join(failed, "\n  "), namedBy)}
 }
 
 func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, timeout time.Duration) (status int, body []byte, err error) {

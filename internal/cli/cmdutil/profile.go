@@ -130,7 +130,13 @@ func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
 	return file, "the current profile", err
 }
 
-func connect(ctx context.Context, name string) (c *connection, err error) {
+func connect(ctx context.Context, name string) (*connection, error) {
+	user, _ := loginVariables()
+	return connectAs(ctx, name, user, TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")))
+}
+
+// connectAs reads a profile. A user or password that is not empty replaces the profile's.
+func connectAs(ctx context.Context, name, user, password string) (c *connection, err error) {
 	c = &connection{open: dial.TCP(dialTimeout)}
 	c.nodes = adminclient.Proxied(c.open)
 	if open := Dialer(ctx); open != nil {
@@ -143,10 +149,10 @@ func connect(ctx context.Context, name string) (c *connection, err error) {
 		}
 		c.file, c.empty = name, isEmpty(*p)
 	}
-	if user, _ := loginVariables(); user != "" {
+	if user != "" {
 		p.User, p.Password = user, ""
 	}
-	if p.Password = cmp.Or(TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")), p.Password); p.User != "" && p.Password == "" {
+	if p.Password = cmp.Or(password, p.Password); p.User != "" && p.Password == "" {
 		return nil, fmt.Errorf("user %q has no password: give password or password-file, or RAFTSMAN_PASSWORD", p.User)
 	}
 	cfg, err := p.TLSConfig()

@@ -7,11 +7,14 @@ type Mirror struct {
 	Patterns    []string `json:"patterns"`
 	Credentials string   `json:"credentials,omitempty"`
 	ClusterID   string   `json:"source_cluster_id,omitempty"`
-	State       string   `json:"state"` // running, paused, promoting or promoted
+	State       string   `json:"state"` // running, paused, promoting, promoted or sealed
+	Switch      Switch   `json:"switch,omitzero"`
 	// SourceError says why the controller cannot read the source.
 	SourceError string `json:"source_error,omitempty"`
 	// Waiting says what a promotion waits for.
 	Waiting []string `json:"waiting,omitempty"`
+
+	Loss Loss `json:"loss"`
 
 	Summary
 	OffsetsPerSecond *float64 `json:"offsets_per_second"`
@@ -23,6 +26,16 @@ type Mirror struct {
 	// GroupsUnknown says that the source's groups were not read: it is unreachable, or the mirror is not copying.
 	GroupsUnknown bool `json:"groups_unknown,omitempty"`
 }
+
+// Switch has the fields of cluster.Switch that show its progress.
+type Switch struct {
+	ID    string `json:"id"`
+	State string `json:"state"`
+	Ends  string `json:"ends,omitempty"`
+}
+
+// TopicSealed is the code of a Finding about a sealed topic that has nothing to follow.
+const TopicSealed = "topic-sealed"
 
 // Summary adds up partitions.
 type Summary struct {

@@ -12,6 +12,7 @@ const (
 	Paused   State = "paused"
 	Halted   State = "halted" // copying could diverge from the source, so an operator must act
 	Promoted State = "promoted"
+	Sealed   State = "sealed" // a switch has stopped writes; the end is final once no transaction is open
 )
 
 // Partition is the progress of one mirrored partition, as its leader knows it.
@@ -21,6 +22,8 @@ type Partition struct {
 	Leader    int32  `json:"leader"`
 	State     State  `json:"state"`
 	Reason    string `json:"reason,omitempty"` // why it is stalled or halted
+	// Generation is the one that the partition's log has reached; see cluster.TopicMirror.
+	Generation int64 `json:"generation,omitempty"`
 
 	Start int64 `json:"start"`
 	End   int64 `json:"end"` // the offset after the last one that was copied

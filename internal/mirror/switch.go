@@ -1,0 +1,128 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/mirror/acls"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/mirror/switchover"
+)
+
+// Switch takes one step of a switch on this cluster.
+func (s *Service) Switch(ctx context.Context, name string, req switchover.Request) (site switchover.Site, err error) {
+	if err := cmp.Or(cluster.ValidateMirrorName(name), req.Validate()); err != nil {
+		return site, fmt.Errorf("%w: %w", cluster.ErrInvalidMirror, err)
+	}
+	v, err := s.opts.Store.CurrentMirrors(ctx)
+	if err == nil {
+		err = v.SwitchLevel()
+	}
+	if err != nil {
+		return site, err
+	}
+	site = switchover.Site{ClusterID: s.opts.ClusterID, Mirror: v.Mirrors[name]}
+	var step cluster.SwitchStep
+	switch req.Step {
+	case switchover.Look:
+		for _, id := range slices.Sorted(maps.Keys(v.Nodes)) {
+			site.Brokers = append(site.Brokers, v.Nodes[id].Kafka)
+		}
+		if err := v.CanSwitch(name, site.Mirror); err != nil {
+			site.Obstacle = err.Error()
+		}
+		site.Topics = v.MirrorTopics(name)
+		return site, nil
+	case switchover.Check:
+		return s.checkReverse(ctx, v, name, req)
+	case switchover.Prepare:
+		step = req.Switch.Prepare
+	case switchover.Seal:
+		step = req.Switch.Seal(req.Mirror)
+	case switchover.Confirm:
+		step = req.Switch.Confirm
+	case switchover.Reverse:
+		step = req.Switch.Reverse
+	case switchover.Unseal:
+		step = req.Switch.Unseal
+	case switchover.Cancel:
+		if len(openedIn(v, s.gather(ctx, v, name))) > 0 { // etcd was restored from before the promotion
+			return site, cluster.ErrSwitchDecided
+		}
+		step = req.Switch.Cancel
+	}
+	var rev int64
+	if site.Mirror, rev, err = s.opts.Store.StepSwitch(ctx, name, step); err == nil {
+		s.opts.Logger.Info("took a step of a switch", "mirror", name, "step", req.Step, "switch", site.Mirror.Switch.ID)
+		s.opts.Store.CatchUp(ctx, rev)
+	}
+	return site, err
+}
+
+// checkReverse tries, without a change, whether this cluster can be sealed and then follow its standby.
+func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string, req switchover.Request) (site switchover.Site, _ error) {
+	site.Mirror = req.Mirror
+	if len(site.Mirror.From) == 0 {
+		p, err := s.opts.Sources.Profile(site.Mirror)
+		if err != nil {
+			return site, fmt.Errorf("%w: %w", cluster.ErrInvalidMirror, err)
+		}
+		site.Mirror.From = p.Brokers
+	}
+	if _, err := req.Switch.Seal(site.Mirror)(v, name, v.Mirrors[name]); err != nil {
+		return site, err
+	}
+	topics, _ := v.Sealable(name, site.Mirror) // Seal has returned its error
+	for _, t := range topics {
+		site.Topics = append(site.Topics, t.Name)
+	}
+	slices.Sort(site.Topics)
+	err := firstError(s.CheckNodes(ctx, site.Mirror))
+	if err == nil {
+		site.Readable, err = s.readable(ctx, v, name, site.Mirror)
+	}
+	if err != nil {
+		site.Obstacle = err.Error()
+	}
+	return site, nil
+}
+
+// readable lists the topics that a mirror's user sees. It fails if the user cannot copy one, or the ACLs.
+func (s *Service) readable(ctx context.Context, v *cluster.View, name string, m cluster.Mirror) (names []string, _ error) {
+	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	c, err := source.Describe(ctx, client, m)
+	if err == nil {
+		err = source.CheckRead(ctx, client, m)
+	}
+	for _, t := range c.Topics {
+		if names = append(names, t.Name); t.Err != nil {
+			err = fmt.Errorf("topic %s: %w", t.Name, t.Err)
+		}
+	}
+	if err != nil || !m.ACLs {
+		return names, err
+	}
+	found, err := acls.Check(ctx, client, v, name, m)
+	return names, cmp.Or(err, firstError(found))
+}
+
+func firstError(found []report.Finding) error {
+	for _, f := range found {
+		if f.Severity == report.Error {
+			return fmt.Errorf("%s: %s", cmp.Or(f.Subject, f.Code), f.Message)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package switchover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// readyWithin is how long a switch waits for a standby that is not ready, before it gives up without a change.
+const readyWithin = 20 * time.Second
+
+// look reads both mirrors. Every later step at the target follows this reading of the source, so its switch is
+// at least as recent as the one that it replaces or unseals there.
+func (d *Driver) look(ctx context.Context) (err error) {
+	if d.target, err = d.Target.Switch(ctx, d.Name, Request{Step: Look}); err != nil {
+		return err
+	}
+	m := d.target.Mirror
+	if m.ID == "" {
+		return refusef("this cluster has no mirror %s; run the command on the cluster that is to become the primary", d.Name)
+	}
+	d.ReverseName = cmp.Or(d.ReverseName, m.Switch.Peer, d.Name+"-reverse")
+	if d.source, err = d.Source.Switch(ctx, d.ReverseName, Request{Step: Look}); err != nil {
+		return err
+	}
+	if d.source.ClusterID != m.ClusterID {
+		return refusef("mirror %s copies the cluster with id %q, but the source that you gave has id %q", d.Name, m.ClusterID, d.source.ClusterID)
+	}
+	return nil
+}
+
+// begin prepares the target and seals the source, unless that has been done.
+func (d *Driver) begin(ctx context.Context) (s cluster.Switch, err error) {
+	m, rev := d.target.Mirror, d.source.Mirror
+	prepared := m.Switch.State == cluster.SwitchPrepared
+	switch {
+	case prepared && rev.Promoted && m.Promoted && rev.Switch.ID != m.Switch.Replaces:
+		return s, refusef("the source was promoted after this cluster: to keep its records, run raftsman mirror switch %s there; "+
+			"to keep this cluster's instead, first delete that mirror there", d.ReverseName)
+	case prepared && rev.Switch.ID == m.Switch.ID:
+		return m.Switch, nil
+	case !prepared && d.target.Obstacle != "":
+		return s, Refusal{errors.New(d.target.Obstacle)}
+	}
+	def, err := d.awaitReady(ctx)
+	if err != nil {
+		return s, err
+	}
+	site, err := d.step(ctx, d.Target, d.Name, Request{Step: Prepare, Switch: cluster.Switch{Peer: d.ReverseName, Replaces: rev.Switch.ID}})
+	if err != nil {
+		return s, err
+	}
+	if s = site.Mirror.Switch; !rev.Sealing() {
+		d.sealedAt = time.Now()
+	}
+	_, err = d.step(ctx, d.Source, d.ReverseName, d.sealing(Seal, s.ID, def))
+	return s, err
+}
+
+func (d *Driver) sealing(step Step, id string, def cluster.Mirror) Request {
+	return Request{Step: step, Switch: cluster.Switch{ID: id, Peer: d.Name, Replaces: d.source.Mirror.Switch.ID}, Mirror: def}
+}
+
+// awaitReady returns the reverse mirror's definition, once the switch is likely to be quick and is approved.
+func (d *Driver) awaitReady(ctx context.Context) (cluster.Mirror, error) {
+	m, def := d.target.Mirror, d.source.Mirror
+	def.Topics, def.Exclude, def.ACLs, def.ClusterID = m.Topics, m.Exclude, m.ACLs, d.target.ClusterID
+	if d.Define(&def); len(def.From) == 0 && def.Credentials == "" {
+		def.From = d.target.Brokers
+	}
+	var checked Site
+	began := time.Now()
+	err := d.retry(ctx, func() (err error) {
+		if checked, err = d.Source.Switch(ctx, d.ReverseName, d.sealing(Check, "new", def)); err == nil {
+			err = d.ready(ctx, checked)
+		}
+		if err != nil && time.Since(began) >= readyWithin {
+			return refusef("%w; this run has changed nothing", err)
+		}
+		return err
+	})
+	if err != nil {
+		return def, err
+	}
+	return checked.Mirror, d.Approve(checked.Topics)
+}
+
+// ready says what would keep both clusters read-only, or leave the new primary without a standby.
+func (d *Driver) ready(ctx context.Context, source Site) error {
+	if source.Obstacle != "" {
+		return fmt.Errorf("the source could not follow this cluster; check --reverse-from and --reverse-credentials: %s", source.Obstacle)
+	}
+	target, err := d.Target.Switch(ctx, d.Name, Request{Step: Look})
+	if err != nil {
+		return err
+	}
+	if topic := firstMissing(target.Topics, source.Readable); topic != "" {
+		return fmt.Errorf("the reverse mirror's user may not describe topic %s on this cluster", topic)
+	}
+	if target.Mirror.Promoted {
+		return nil
+	}
+	if topic := firstMissing(source.Topics, target.Topics); topic != "" {
+		return fmt.Errorf("the source's topic %s has no copy here: see raftsman mirror status %s, and check that the mirror's user may describe it", topic, d.Name)
+	}
+	m, err := d.Target.Status(ctx, d.Name)
+	if lasting := m.Loss.Lasting(); err == nil && len(lasting) > 0 {
+		return fmt.Errorf("the standby is not ready: %s", strings.Join(lasting, "; "))
+	}
+	return err
+}
+
+// firstMissing returns the first of some names that a sorted list lacks, or "".
+func firstMissing(names, sorted []string) string {
+	for _, name := range names {
+		if _, found := slices.BinarySearch(sorted, name); !found {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,79 @@
+// Package switchover exchanges the roles of a primary, the source, and its standby, the target.
+//
+//	target  Prepare  chooses the switch's id, and begins a promotion that waits
+//	source  Seal     stops writes; its controller then stores a digest of the ends
+//	target  Confirm  gets the digest; its controller promotes at exactly those ends
+//	source  Reverse  follows the target from those ends
+//
+// Until the target's controller has decided, Cancel at the target and then Unseal at the source undo a switch.
+// All state is in the two mirrors' keys, so a Driver may stop at any point, and several may run at once.
+package switchover
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// A Step is what a Request asks for.
+type Step string
+
+// Look and Check change nothing. The other steps are the methods of cluster.Switch.
+const (
+	Look    Step = "look"
+	Check   Step = "check" // whether Seal would succeed, and the reverse mirror could copy
+	Prepare Step = "prepare"
+	Seal    Step = "seal"
+	Confirm Step = "confirm"
+	Reverse Step = "reverse"
+	Cancel  Step = "cancel"
+	Unseal  Step = "unseal"
+)
+
+// A Request is the body of POST /mirrors/NAME/switch.
+type Request struct {
+	Step   Step           `json:"step"`
+	Switch cluster.Switch `json:"switch,omitzero"`
+	Mirror cluster.Mirror `json:"mirror,omitzero"` // the reverse mirror, for Check and Seal
+}
+
+const maxField = 200
+
+// Validate checks that a request has what its step needs.
+func (r Request) Validate() error {
+	s := r.Switch
+	if max(len(s.ID), len(s.Replaces), len(s.Ends)) > maxField {
+		return fmt.Errorf("a field of the switch has more than %d bytes", maxField)
+	}
+	switch r.Step {
+	case Look, Cancel:
+	case Prepare:
+		return cluster.ValidateMirrorName(s.Peer)
+	case Check, Seal:
+		if s.ID == "" || r.Mirror.ClusterID == "" {
+			return errors.New("the step needs the switch's id and the mirror's cluster_id")
+		}
+		return cluster.ValidateMirrorName(s.Peer)
+	case Confirm, Reverse, Unseal:
+		if s.ID == "" {
+			return errors.New("the step needs the switch's id")
+		}
+	default:
+		return fmt.Errorf("unknown step %q: use raftsman mirror switch", r.Step)
+	}
+	return nil
+}
+
+// A Site is one cluster's response to a Request.
+type Site struct {
+	ClusterID string         `json:"cluster_id,omitempty"`
+	Mirror    cluster.Mirror `json:"mirror"` // zero if there is none; after Check, the completed definition
+	Brokers   []string       `json:"brokers,omitempty"`
+	// Topics are the mirror's after Look, and those that would be sealed after Check. They are sorted.
+	Topics []string `json:"topics,omitempty"`
+	// Readable are the sorted topics of the target that the reverse mirror can copy.
+	Readable []string `json:"readable,omitempty"`
+	// Obstacle says why a new switch should not begin.
+	Obstacle string `json:"obstacle,omitempty"`
+}
