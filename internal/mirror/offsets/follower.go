@@ -40,6 +40,8 @@ type Result struct {
 	// Current says that the offsets that this round read are all stored, or need not be. While some
 	// topics are being promoted, only their offsets count.
 	Current bool
+	// Unknown says why some groups could not be read, or is "".
+	Unknown string
 }
 
 // Sync runs one round. local has the reports of the mirror's partitions.

@@ -66,6 +66,11 @@ type Group struct {
 	Share  bool       `json:"share,omitempty"`
 	State  GroupState `json:"state"`
 	Reason string     `json:"reason,omitempty"`
+	// Behind has the sorted topics in which the source's offset is not stored here. A group that has moved
+	// is behind only where it has no offset, except in a switch.
+	Behind []string `json:"behind,omitempty"`
+	// BehindSeconds is the age of the stored offsets while the group is behind.
+	BehindSeconds float64 `json:"behind_seconds,omitempty"`
 }
 
 // GroupState compares a group's local offsets with those at the source.
@@ -90,6 +95,9 @@ type Finding struct {
 
 // GroupSettingsDiffer is the code of a Finding that a promotion repeats.
 const GroupSettingsDiffer = "group-settings-differ"
+
+// GroupSettingsNotCopied is the code of a Finding about a share group's settings that a failover would lose.
+const GroupSettingsNotCopied = "group-settings-not-copied"
 
 // Severity ranks findings.
 type Severity string
