@@ -31,7 +31,10 @@ type sourceLog struct {
 	fetchError  int16
 	connection  int // raising it breaks all connections
 	fetches     int
-	immediate   int // fetches that ask not to wait
+	immediate   int           // fetches that ask not to wait
+	redirects   bool          // only fetches that look like those for a follower get records
+	quota       int           // bytes per second, or 0
+	sent        map[int64]int // bytes, by Unix second
 }
 
 // add appends one batch.
@@ -112,10 +115,28 @@ func (b *broker) respond(request kmsg.Request, response kmsg.Response) {
 		}
 		for _, t := range request.(*kmsg.FetchRequest).Topics {
 			resp.Topics = []kmsg.FetchResponseTopic{{TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{l.read(t.TopicID, t.Partitions[len(t.Partitions)-1])}}}
+			if req, p := request.(*kmsg.FetchRequest), &resp.Topics[0].Partitions[0]; l.redirects && (req.SessionEpoch >= 0 || req.MaxBytes == 1) {
+				p.RecordBatches, p.PreferredReadReplica = nil, 0
+			} else if l.quota > 0 {
+				l.throttle(resp, len(p.RecordBatches))
+			}
 		}
 	case *kmsg.ListGroupsResponse, *kmsg.DescribeLogDirsResponse:
 	default:
 		b.t.Errorf("the mirror sent %s to its source", kmsg.NameForKey(request.Key()))
+	}
+}
+
+// throttle discards a response that exceeds the quota of the last ten seconds.
+func (l *sourceLog) throttle(resp *kmsg.FetchResponse, bytes int) {
+	now, excess := time.Now().Unix(), bytes-10*l.quota
+	for age := range int64(10) {
+		excess += l.sent[now-age]
+	}
+	if excess > 0 {
+		resp.Topics, resp.ThrottleMillis = nil, int32(1+min(excess, 10*l.quota)*1000/l.quota)
+	} else {
+		l.sent[now] += bytes
 	}
 }
 
@@ -145,7 +166,7 @@ func (l *sourceLog) epochEnd(epoch int32) kmsg.OffsetForLeaderEpochResponseTopic
 }
 
 func (l *sourceLog) read(topicID [16]byte, req kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
-	p := kmsg.FetchResponseTopicPartition{HighWatermark: l.end - l.unsettled, LogStartOffset: l.start}
+	p := kmsg.FetchResponseTopicPartition{HighWatermark: l.end - l.unsettled, LogStartOffset: l.start, PreferredReadReplica: -1}
 	switch l.fetches++; {
 	case topicID != l.topicID:
 		p.ErrorCode = kerr.UnknownTopicID.Code

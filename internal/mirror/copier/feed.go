@@ -38,6 +38,7 @@ type feed struct {
 	router *router
 
 	retired  atomic.Bool // the router has replaced or dropped the feed
+	policy   atomic.Pointer[policy]
 	inFlight atomic.Int32
 	failure  atomic.Pointer[error] // of the first step that failed
 
@@ -139,7 +140,7 @@ func (f *feed) receive(p *kmsg.FetchResponseTopicPartition, sent time.Time, held
 // compare ends the verification, unless the source has sent no batch.
 func (f *feed) compare(data []byte, offset int64, held *slot) {
 	got, err := f.inspect(data, offset, 1)
-	compacted, _ := f.mirror.Compaction()
+	compacted, _ := f.compaction()
 	switch {
 	case err != nil:
 		f.retry(recordsError{err})
@@ -166,7 +167,7 @@ func (f *feed) follow(sent time.Time, held *slot) (position partition.SourcePosi
 	if f.sourceStart == f.sourceEnd {
 		start = f.sourceStart
 	}
-	compacted, retention := f.mirror.Compaction()
+	compacted, retention := f.compaction()
 	heartbeat := compacted && position.CaughtUp-f.stored.CaughtUp > max(retention/8, minHeartbeat).Milliseconds()
 	if start > f.first && !f.mirror.StartWaits() {
 		f.store(partition.MirrorStep{Start: start, SourcePosition: position}, nil, held)
@@ -205,7 +206,7 @@ func (f *feed) stepAt(offset, gap int64, position partition.SourcePosition, sent
 		return step, true
 	}
 	// A gap after the first copy shows compaction, even if the setting has not arrived yet.
-	compacted, retention := f.mirror.Compaction()
+	compacted, retention := f.compaction()
 	if behind := f.now().Sub(time.UnixMilli(position.CaughtUp)); gap >= 0 && (compacted || position.Synced) && behind > retention {
 		f.halt(fmt.Sprintf("the source compacted offset %d away, and the mirror was %v behind, more than delete.retention.ms (%v): "+
 			"a tombstone or a transaction marker may be missing", gap, behind.Round(time.Millisecond), retention), held)

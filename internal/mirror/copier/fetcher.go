@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,7 @@ func (f *fetcher) serve(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	for c.broker = client.SeedBrokers()[0]; err == nil; {
+	for c.client, c.broker = client, client.SeedBrokers()[0]; err == nil; {
 		select {
 		case f.slots <- struct{}{}:
 		case <-ctx.Done():
@@ -104,11 +105,13 @@ func (s *slot) release() {
 // the next one may have lost records.
 type connection struct {
 	*fetcher
+	client   *kgo.Client
 	broker   *kgo.Broker
 	dials    atomic.Int64
 	fetched  bool
 	busy     bool // the last response had records
 	session  session
+	throttle throttle
 	probedAt time.Time
 }
 
@@ -139,7 +142,13 @@ func (c *connection) round(ctx context.Context, held *slot) error {
 	}
 	bytes, err := c.fetchAll(ctx, ready, held)
 	if c.busy = bytes > 0; err == nil {
+		err = c.awaitQuota(ctx, ready, held)
+	}
+	if err == nil {
 		err = c.probeStuck(ctx, ready, bytes == 0, held)
+	}
+	if err == nil {
+		err = c.awaitQuota(ctx, ready, held)
 	}
 	if err != nil {
 		return err
@@ -153,7 +162,7 @@ func (c *connection) round(ctx context.Context, held *slot) error {
 
 // fetchAll passes one response to the feeds, and returns its size.
 func (c *connection) fetchAll(ctx context.Context, feeds []*feed, held *slot) (bytes int, err error) {
-	size := c.fetchBytes()
+	size := c.throttle.limit(c.fetchBytes())
 	req := c.session.request(feeds, rand.IntN(len(feeds)), size)
 	req.MaxBytes, req.MaxWaitMillis = size, int32(maxWait.Milliseconds())
 	// A gateway, which grants no sessions, ends a waiting fetch with its fastest node's records and
@@ -169,14 +178,20 @@ func (c *connection) fetchAll(ctx context.Context, feeds []*feed, held *slot) (b
 	if c.session.advance(resp); resp.ErrorCode != 0 && req.SessionEpoch == 0 {
 		return 0, kerr.ErrorForCode(resp.ErrorCode)
 	}
+	var replies []reply
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			if q := c.session.asked[sourceKey{t.TopicID, t.Partitions[i].Partition}]; q != nil && q.round != 0 {
-				q.round, bytes = 0, bytes+len(t.Partitions[i].RecordBatches)
-				q.feed.receive(&t.Partitions[i], sent, held)
+				q.round, replies = 0, append(replies, reply{q.feed, &t.Partitions[i]})
 			}
 		}
 	}
+	c.readFollowers(ctx, replies, size)
+	for _, r := range replies {
+		bytes += len(r.part.RecordBatches)
+		r.feed.receive(r.part, sent, held)
+	}
+	c.throttle.adapt(resp, size, bytes)
 	if resp.ErrorCode == 0 && !withheld(resp) && req.SessionEpoch > 0 {
 		for _, q := range c.session.asked {
 			if q.round != 0 { // a session leaves out what has not changed
@@ -184,7 +199,10 @@ func (c *connection) fetchAll(ctx context.Context, feeds []*feed, held *slot) (b
 			}
 		}
 	}
-	return bytes, nil
+	if bytes == 0 && slices.ContainsFunc(replies, func(r reply) bool { return redirected(r.part) }) { // the leader has not waited
+		err = pace.Sleep(ctx, scanInterval)
+	}
+	return bytes, err
 }
 
 func (c *connection) fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
@@ -198,6 +216,8 @@ func (c *connection) fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.F
 	case resp.Version < fetchByID:
 		return nil, errors.New("it cannot fetch by topic id: mirrors need Kafka 3.1 or later")
 	}
-	c.fetched = true
+	if c.fetched = true; resp.ThrottleMillis > 0 {
+		c.throttle.until = time.Now().Add(time.Duration(resp.ThrottleMillis) * time.Millisecond)
+	}
 	return resp, nil
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // A feed is probed once it has had no batch below the source's end for stuckAfter. While others get
@@ -35,6 +37,7 @@ func (c *connection) probeStuck(ctx context.Context, feeds []*feed, idle bool, h
 	if err != nil || len(got) != 1 {
 		return err
 	}
+	c.readFollowers(ctx, []reply{{f, &got[0]}}, 1)
 	c.router.rate.Reserve(int64(len(got[0].RecordBatches)))
 	f.receive(&got[0], sent, held)
 	if after, _ := f.wants(0); after != offset || f.stage != stage || offset >= f.sourceEnd || f.retired.Load() {
@@ -42,6 +45,10 @@ func (c *connection) probeStuck(ctx context.Context, feeds []*feed, idle bool, h
 	}
 	if len(got[0].RecordBatches) > 0 {
 		f.retry(recordsError{obstaclef("the source's batch at offset %d is corrupt: its length or offsets exceed the log", offset)})
+		return nil
+	}
+	if redirected(&got[0]) {
+		f.fail(recordsError{fmt.Errorf("the source's leader refers readers to broker %d, which sends no records at offset %d", got[0].PreferredReadReplica, offset)})
 		return nil
 	}
 	switch proven, err := c.provesGap(ctx, f, offset); {
@@ -62,7 +69,8 @@ func (c *connection) probeStuck(ctx context.Context, feeds []*feed, idle bool, h
 
 // provesGap reports whether the source certainly has no batch from offset to its end, after it has sent none.
 //
-// Kafka always sends a first batch from its disks, unless it throttles. Raftsman may lack the memory.
+// Kafka always sends a first batch from its disks, unless it throttles or redirects; a batch from the log start
+// shows that it does neither. Raftsman may lack the memory.
 // Only raftsman answers twice for a partition that is asked for twice, and it sends the second batch
 // only if it had room for one of any size at the first offset.
 func (c *connection) provesGap(ctx context.Context, f *feed, offset int64) (bool, error) {
@@ -76,8 +84,14 @@ func (c *connection) provesGap(ctx context.Context, f *feed, offset int64) (bool
 	if len(got) == 2 {
 		return got[0].ErrorCode == 0 && got[0].HighWatermark >= f.sourceEnd && len(got[0].RecordBatches) == 0 && len(got[1].RecordBatches) > 0, nil
 	}
-	compacted, _ := f.mirror.Compaction()
-	return len(got) == 1 && got[0].ErrorCode == 0 && compacted, err
+	compacted, _ := f.compaction()
+	return len(got) == 1 && got[0].ErrorCode == 0 && compacted && endsBefore(got[0].RecordBatches, offset), err
+}
+
+// endsBefore reports whether data begins with a batch that lies below an offset.
+func endsBefore(data []byte, offset int64) bool {
+	b, _, err := record.NextBatch(data)
+	return err == nil && b.LastOffset() < offset
 }
 
 // fetchOne asks for one batch at each offset, outside the session. It returns nothing if Kafka throttles.

@@ -40,12 +40,14 @@ type router struct {
 	stale  atomic.Bool // the metadata should be read again
 
 	// These belong to run.
-	client   *kgo.Client
-	metadata metadata
-	askedAt  time.Time
-	failure  error // of the last request for metadata
-	feeds    map[*progress]*feed
-	fetchers map[string]*fetcher // by address
+	client    *kgo.Client
+	metadata  metadata
+	policies  map[string]*policy // by topic; nil is unknown
+	overrides bool               // see work.overridesPolicy
+	askedAt   time.Time
+	failure   error // of the last request for metadata
+	feeds     map[*progress]*feed
+	fetchers  map[string]*fetcher // by address
 }
 
 // A route says where a partition is fetched.
@@ -63,6 +65,7 @@ func (r *router) run(ctx context.Context) {
 	for ok := true; ok; ok = pace.Sleep(ctx, scanInterval) == nil {
 		var wanted []*progress
 		if w := r.copier.workOf(r.name); w != nil {
+			r.overrides = w.overridesPolicy()
 			wanted = slices.DeleteFunc(slices.Clone(w.partitions), func(p *progress) bool { return !p.wanted() })
 		}
 		if age := time.Since(r.askedAt); len(wanted) == 0 {
@@ -81,6 +84,9 @@ func (r *router) plan(wanted []*progress) map[string][]*feed {
 	byAddr, feeds := map[string][]*feed{}, make(map[*progress]*feed, len(wanted))
 	for _, p := range wanted {
 		to, err := r.metadata.route(p)
+		if err == nil && r.policies[p.topic] == nil && r.overrides {
+			err = errNoPolicy
+		}
 		if err != nil {
 			if r.stale.Store(true); r.failure != nil && !isObstacle(err) {
 				p.fail(r.failure)
@@ -94,6 +100,7 @@ func (r *router) plan(wanted []*progress) map[string][]*feed {
 			f = &feed{progress: p, route: to, router: r}
 			p.restart()
 		}
+		f.policy.Store(r.policies[p.topic])
 		feeds[p], byAddr[to.addr] = f, append(byAddr[to.addr], f)
 	}
 	for p, f := range r.feeds {
@@ -129,6 +136,7 @@ func (r *router) refresh(ctx context.Context, wanted []*progress) {
 	resp, err := r.ask(ctx, wanted)
 	if r.askedAt = time.Now(); err == nil {
 		r.metadata, r.failure = metadataOf(resp), nil
+		r.readPolicies(ctx, resp.Topics)
 		return
 	}
 	if r.failure == nil && ctx.Err() == nil {

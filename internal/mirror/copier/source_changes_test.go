@@ -206,6 +206,47 @@ var sourceChanges = map[string]func(scene){
 		s.await(report.Stalled, 0, 4, "sends no records")
 		s.follows(func(l *sourceLog) { l.withheld = false })
 	},
+	"compacted-empty-responses": func(s scene) {
+		s.change(func(l *sourceLog) { l.withheld = true; l.add("e") })
+		s.await(report.Stalled, 0, 4, "sends no records")
+	},
+	"compacted-redirect": func(s scene) {
+		s.change(func(l *sourceLog) { l.redirects, l.withheld = true, true; l.add("e") })
+		s.await(report.Stalled, 0, 4, "refers readers to broker 0")
+		s.follows(func(l *sourceLog) { l.withheld = false; l.epoch++ })
+	},
+	"compacted-overdue-and-overridden": func(s scene) {
+		s.put(`{"config":{"delete.retention.ms":"604800000"}}`)
+		etcd := s.target.Etcd.Client(s.t)
+		testwait.True(s.t, "the override", func() bool {
+			resp, err := etcd.Get(s.t.Context(), "/raftsman/test/topics/"+s.topic)
+			return err == nil && strings.Contains(string(resp.Kvs[0].Value), "604800000")
+		})
+		s.awaitFetches()
+		s.haltsOn("compacted offset 4", func(l *sourceLog) { l.end++; l.add("e") })
+	},
+	"overridden-and-unknown": func(s scene) {
+		s.put(`{"config":{"cleanup.policy":"delete"}}`)
+		s.await(report.Stalled, 0, 4, "cannot read the source's")
+		s.follows(func(l *sourceLog) { l.config["delete.retention.ms"] = "1"; l.add("e") })
+	},
+	"quota": func(s scene) {
+		s.change(func(l *sourceLog) {
+			l.quota, l.sent = 100_000, map[int64]int{}
+			for range 400 { // a probe takes only one
+				l.add(strings.Repeat("x", 4000))
+			}
+		})
+		for _, end := range []int64{100, 404} {
+			testwait.True(s.t, "the copy", func() bool {
+				p, err := s.status()
+				if err == nil && p.State != report.Copying {
+					s.t.Fatalf("%+v", p)
+				}
+				return p.End >= end
+			})
+		}
+	},
 	"compacted-and-remote": func(s scene) {
 		s.change(func(l *sourceLog) { l.withheld, l.localStart = true, 5; l.add("e") })
 		s.await(report.Stalled, 0, 4, "sends no records")
