@@ -68,7 +68,7 @@ func (r Request) Validate() error {
 // A Site is one cluster's response to a Request.
 type Site struct {
 	ClusterID string         `json:"cluster_id,omitempty"`
-	Mirror    cluster.Mirror `json:"mirror"` // zero if there is none; after Check, the completed definition
+	Mirror    cluster.Mirror `json:"mirror,omitzero"` // zero if there is none; after Check, the completed definition
 	Brokers   []string       `json:"brokers,omitempty"`
 	// Topics are the mirror's after Look, and those that would be sealed after Check. They are sorted.
 	Topics []string `json:"topics,omitempty"`
