@@ -40,4 +40,16 @@ type Partition struct {
 	Missed              int64 `json:"missed,omitempty"` // offsets that the source removed before they were copied
 	OpenTransactions    int   `json:"open_transactions,omitempty"`
 	AbortedTransactions int   `json:"aborted_transactions,omitempty"` // by the promotion
+	// Aborted lists the earliest of those transactions, and FirstAborted is where the first begins. The source
+	// may have committed them. Both are missing if an earlier release has promoted the partition.
+	Aborted      []AbortedTransaction `json:"aborted,omitempty"`
+	FirstAborted *int64               `json:"first_aborted,omitempty"`
+	// DivergedAt is set if a reversed partition has halted. It is the first offset that only this cluster may have.
+	DivergedAt *int64 `json:"diverged_at,omitempty"`
+}
+
+// An AbortedTransaction was open in a partition at its promotion.
+type AbortedTransaction struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
 }
