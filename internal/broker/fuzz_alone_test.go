@@ -139,7 +139,7 @@ func (a *alone) Partition(topic string, index int32) (kafka.Partition, error) {
 	if topic != "t" || index < 0 || int(index) >= len(a.parts) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return localPartition{a.parts[index], &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}}, &redirects{closed: true, known: func(peers.PartitionID) (bool, bool) { return false, true }}, peers.PartitionID{TopicID: "t", Index: index}, nil}, nil
+	return localPartition{a.parts[index], &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}}, &redirects{closed: true, known: func(peers.PartitionID) (bool, bool) { return false, true }}, peers.PartitionID{TopicID: "t", Index: index}, nil, nil}, nil
 }
 
 func (a *alone) InitProducerID(context.Context) (int64, error) {

@@ -384,7 +384,7 @@ func (b *Broker) Partition(topic string, index int32) (kafka.Partition, error) {
 }
 
 func (b *Broker) local(p *partition.Partition, id peers.PartitionID) localPartition {
-	return localPartition{p, b.Monitor, &b.redirects, id, &b.followers}
+	return localPartition{p, b.Monitor, &b.redirects, id, &b.followers, b.Transactions}
 }
 
 // clusterError gives an error of the metadata its Kafka code.

@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/transactions"
 )
 
 // localPartition is a replica as the Kafka server sees it. The server compares such values.
@@ -24,13 +25,21 @@ type localPartition struct {
 	redirects *redirects
 	id        peers.PartitionID
 	// follows says whether the replica follows its leader closely; nil: it does not.
-	follows *followers
+	follows      *followers
+	transactions *transactions.Manager
 }
 
 var _ kafka.Partition = localPartition{}
 
 // Append implements kafka.Partition. While the leader is unknown, writes wait in redirects, in order.
 func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
+	if w.Number != 0 {
+		return l.append(w, l.vetoRefusedBatch(w, done))
+	}
+	return l.append(w, done)
+}
+
+func (l localPartition) append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
 	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
 		return nil

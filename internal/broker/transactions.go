@@ -107,7 +107,7 @@ func (b *Broker) CommitInTransaction(ctx context.Context, by kafka.Transactor, c
 			return
 		}
 	}
-	b.Coordinate(req.Group, c, group.TxnCommit{OffsetCommitRequest: req, Transaction: t}, done)
+	b.Coordinate(req.Group, c, group.TxnCommit{OffsetCommitRequest: req, Transaction: t}, b.vetoRefusedOffsets(by.ID, t.Number, done))
 }
 
 // AbortInPartition implements kafka.Transactions.

@@ -141,18 +141,27 @@ func (r *Relay[Q, A]) onQuestion(from int32, payload []byte) ([]byte, error) {
 	if err := json.Unmarshal(payload, &q); err != nil {
 		return nil, fmt.Errorf("question of node %d: %w", from, err)
 	}
+	r.Go(func(ctx context.Context) {
+		a := r.serve(ctx, q)
+		envelopeOf(&a).Serial = envelopeOf(&q).Serial
+		r.send(from, r.answers, a)
+	})
+	return nil, nil
+}
+
+// Go runs f with a timeout, on a goroutine that Close waits for. It reports false if the relay is closed.
+func (r *Relay[Q, A]) Go(f func(context.Context)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.ctx.Err() == nil {
-		r.serving.Go(func() {
-			ctx, cancel := context.WithTimeout(r.ctx, serveTimeout)
-			defer cancel()
-			a := r.serve(ctx, q)
-			envelopeOf(&a).Serial = envelopeOf(&q).Serial
-			r.send(from, r.answers, a)
-		})
+	if r.ctx.Err() != nil {
+		return false
 	}
-	return nil, nil
+	r.serving.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, serveTimeout)
+		defer cancel()
+		f(ctx)
+	})
+	return true
 }
 
 func (r *Relay[Q, A]) onAnswer(from int32, payload []byte) ([]byte, error) {

@@ -147,6 +147,8 @@ type Write struct {
 	Batch  []byte
 	Acks   int16 // with AcksAll the topic's min.insync.replicas applies
 	Number int64 // of the batch's transaction, or 0
+	// TransactionID is set if Number is.
+	TransactionID *string
 }
 
 // A Flusher is a queue that partitions share. It is comparable, and Flush does not block.

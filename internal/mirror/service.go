@@ -37,6 +37,7 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/transactions"
 )
 
 // probeTimeout bounds an attempt to identify a source.
@@ -57,16 +58,9 @@ type Options struct {
 	Broker       *broker.Broker
 	Copier       *copier.Copier
 	Offsets      *offsets.Service
-	Coordinators Coordinators
+	Coordinators *transactions.Manager
 	Logger       *slog.Logger
 	Audit        func(audit.Event)
-}
-
-// Coordinators are the cluster's group and transaction coordinators.
-type Coordinators interface {
-	// Seal returns nil once the group offsets of a mirror's sealed topics are final, and no transaction has
-	// records or offsets pending for them. Otherwise it says what is left. With abort, it aborts those transactions.
-	Seal(ctx context.Context, v *cluster.View, mirror string, abort bool) error
 }
 
 // A Service manages mirrors from any node. Its errors wrap cluster.ErrMirrorUnknown, ErrMirrorExists,

@@ -20,6 +20,12 @@
 // Enlisting is the exception: a deposed coordinator may approve of a transaction that has ended,
 // because the partition then has its marker and refuses the batch.
 //
+// # Switches
+//
+// [Manager.Seal] freezes the group offsets of sealed topics, and aborts the transactions that have records or
+// offsets of them. Enlisting ignores seals: the partition or the group coordinator refuses the write, and
+// [Manager.Veto] then keeps the rest of the transaction from committing.
+//
 // # Lock order
 //
 // Coordinator.mu is a leaf. Log.Append is called under session.mu, which

@@ -12,12 +12,16 @@ import (
 // Enlist asks the id's coordinator, wherever it is, for the number of the transaction. It follows
 // the coordinator until ctx ends, and then fails with COORDINATOR_NOT_AVAILABLE.
 func (m *Manager) Enlist(ctx context.Context, n Enlistment) (number int64, err error) {
+	return m.askCoordinator(ctx, string(n.ID), question{Enlist: &n})
+}
+
+func (m *Manager) askCoordinator(ctx context.Context, transactionalID string, q question) (number int64, err error) {
 	last := coordinator.ErrNoAnswer
 	for pause := coordinator.MinPause; ; pause = min(2*pause, coordinator.MaxPause) {
 		changed := m.Changes.Wait()
-		if id, ok := PartitionOf(m.Store.View(), string(n.ID)); ok {
+		if id, ok := PartitionOf(m.Store.View(), transactionalID); ok {
 			node := m.Groups.Leader(id)
-			a, err := m.relay.Ask(ctx, node, question{Enlist: &n}, func() bool { return m.Groups.Leader(id) == node })
+			a, err := m.relay.Ask(ctx, node, q, func() bool { return m.Groups.Leader(id) == node })
 			if err == nil {
 				if err = a.err(); err == nil || !kerr.IsRetriable(err) && a.Code != kerr.ConcurrentTransactions.Code {
 					return a.Number, err

@@ -132,6 +132,20 @@ func (m *Manager) serve(ctx context.Context, q question) (a answer) {
 			a.Number, err = c.Enlist(ctx, *q.Enlist)
 		}
 		a.fail(err)
+	case q.Veto != nil:
+		c, err := m.Of(string(q.Veto.ID))
+		if err == nil {
+			err = c.veto(ctx, *q.Veto)
+		}
+		a.fail(err)
+	case q.Seal != nil:
+		var err error
+		a.Open, err = m.sealHere(ctx, *q.Seal)
+		a.fail(err)
+	case q.Abort != nil:
+		for _, c := range m.running.All() {
+			c.abort(q.Abort)
+		}
 	case q.Marker != nil:
 		for i, err := range m.MarkHere(ctx, *q.Marker, q.Partitions) {
 			if err == nil {

@@ -10,12 +10,17 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// question is an enlistment, or a marker with its partitions. Either can be repeated.
+// question is an enlistment, a marker with its partitions, or a part of a switch. Each can be repeated.
 type question struct {
 	coordinator.Envelope
 	Enlist     *Enlistment       `json:"enlist,omitempty"`
 	Marker     *partition.Marker `json:"marker,omitempty"`
 	Partitions []txn.Partition   `json:"partitions,omitempty"`
+
+	// These need featurelevel.Switches.
+	Seal  *sealing                `json:"seal,omitempty"`
+	Abort []partition.Transaction `json:"abort,omitempty"`
+	Veto  *veto                   `json:"veto,omitempty"`
 }
 
 type answer struct {
@@ -24,6 +29,8 @@ type answer struct {
 	Code    int16  `json:"code,omitempty"` // Kafka's
 	Message string `json:"message,omitempty"`
 	Marked  []int  `json:"marked,omitempty"` // ascending indexes into Partitions
+
+	Open []partition.Transaction `json:"open,omitempty"` // see sealing
 }
 
 func (a *answer) fail(err error) {

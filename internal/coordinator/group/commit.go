@@ -47,6 +47,7 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transacti
 		m.touch(x)
 	}
 	offers := m.offers(g, req)
+	m.refuseSealed(offers, txn != nil)
 	writing := m.admitOffers(g, offers, txn != nil)
 	resp := commitResponse(req, offers)
 	recs, accepted := encode(g, offers)

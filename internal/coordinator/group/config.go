@@ -62,6 +62,11 @@ type Config struct {
 	// Followed says whether a topic is mirrored, and when its offsets last arrived from the source.
 	// Default: no topic is mirrored.
 	Followed func(topic string) (at time.Time, mirrored bool)
+
+	// Sealed says whether a topic's offsets are frozen, given the machine's seals. SealOver says whether
+	// a seal may be deleted. Default: neither is ever true.
+	Sealed   func(topic string, seals map[string]Seal) bool
+	SealOver func(Seal) bool
 }
 
 // WithDefaults returns the configuration with the defaults filled in.

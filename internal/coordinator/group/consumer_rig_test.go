@@ -248,6 +248,8 @@ func briefly(resp kmsg.Response) string {
 		if code, text = resp.ErrorCode, fmt.Sprint("had ", resp.Stored); resp.InUse {
 			text = "in use"
 		}
+	case *SealResponse:
+		code, text = resp.ErrorCode, fmt.Sprint("open ", resp.Producers)
 	case *kmsg.OffsetCommitResponse:
 		code = resp.Topics[0].Partitions[0].ErrorCode
 	case *kmsg.OffsetFetchResponse:

@@ -100,12 +100,14 @@ func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
 	for _, t := range req.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = t.Topic
-		subscribed := g.subscribed(t.Topic)
+		subscribed, sealed := g.subscribed(t.Topic), m.sealed(t.Topic)
 		for _, p := range t.Partitions {
 			one := kmsg.NewOffsetDeleteResponseTopicPartition()
 			one.Partition = p.Partition
 			at := place{t.Topic, p.Partition}
 			switch {
+			case sealed:
+				one.ErrorCode = ErrSealed.Code
 			case subscribed:
 				one.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			case g.offsets[t.Topic][p.Partition] != nil && !seen[at]:

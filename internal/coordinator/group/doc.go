@@ -37,6 +37,7 @@
 //	3-8,  a KIP-848 group           see consumer_record.go
 //	16
 //	10-15 a share group             see share_record.go
+//	10000 a mirror                  see seal.go; not Kafka's
 //	else  other kinds of groups     skipped
 //
 // A generation is written when its assignment is complete, before anybody gets

@@ -29,6 +29,7 @@ func FuzzLoad(f *testing.F) {
 		f.Add(offsetKey.AppendTo(nil), offset.AppendTo(nil))
 	}
 	f.Add(groupKey("g"), []byte(nil))
+	f.Add(consumerKey(keySeal, "m"), Seal{Revision: 1, Topics: []string{"T*"}}.value())
 	f.Add([]byte{0, 3, 0, 1, 'g'}, []byte{0, 0})
 
 	f.Fuzz(func(t *testing.T, key, value []byte) {

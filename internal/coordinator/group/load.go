@@ -29,6 +29,10 @@ func (m *Machine) load(rec Record, written int64) error {
 		} else if err = m.loadGroup(name, rec.Value); err != nil {
 			err = fmt.Errorf("group %q: %w", name, err)
 		}
+	case keySeal:
+		if err = r.err; err == nil {
+			err = m.loadSeal(name, rec.Value)
+		}
 	case keyEpoch, keyTopics, keyMember, keyTargetEpoch, keyTarget, keyCurrent, keyPattern,
 		keyShareMember, keyShareEpoch, keyShareTargetEpoch, keyShareTarget, keyShareCurrent, keyShareLedger:
 		if err = m.stage(version, name, &r, rec.Value); err != nil {

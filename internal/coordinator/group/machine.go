@@ -77,6 +77,7 @@ type Machine struct {
 	resigned  bool
 	stats     Stats
 	memory    account
+	seals     seals
 
 	shareCounter uint64 // of the last state epoch of any share group
 
@@ -90,6 +91,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg.WithDefaults(), groups: make(map[string]*group), undecided: make(map[int64][]heldOffset)}
 	m.topics, m.staged, m.maxWrite = NewTopics(nil), make(map[string]staged), maxWrite
 	m.expiry.fire = m.expireOffsets
+	m.seals = seals{make(map[string]Seal), make(map[string]Seal), timer{fire: m.liftSeals}}
 	return m
 }
 
@@ -117,6 +119,7 @@ func (m *Machine) Loaded(now time.Time) Effects {
 		m.shrink(g)
 	}
 	m.buildStaged()
+	m.liftSeals()
 	m.memory.budget = m.cfg.Budget
 	m.memory.budget.Load(m.memory.bytes)
 	return m.end()
@@ -157,7 +160,7 @@ func (m *Machine) shrink(g *group) {
 // Heartbeat, LeaveGroup, ConsumerHeartbeat, OffsetCommit, TxnCommit, MirrorCommit, OffsetFetch (Groups has
 // one element from version 8 on), DescribeGroups, ConsumerGroupDescribe and DeleteGroups (one
 // name each), OffsetDelete, ShareGroupHeartbeat, ShareGroupDescribe, ShareOffsets;
-// and ListGroups, which lists all groups of this machine. Any other request is a
+// and ListGroups and SealRequest, which concern all groups of this machine. Any other request is a
 // bug of the caller and panics.
 //
 // From version 10 of OffsetCommit and OffsetFetch on, the caller has put the
@@ -203,6 +206,8 @@ func (m *Machine) dispatch(c call) {
 		m.commit(w, req, nil)
 	case MirrorCommit:
 		m.commitMirrored(w, req)
+	case *SealRequest:
+		m.seal(w, req.Seal)
 	case TxnCommit:
 		m.commit(w, req.OffsetCommitRequest, &req.Transaction)
 	case *kmsg.OffsetFetchRequest:

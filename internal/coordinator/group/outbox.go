@@ -95,6 +95,7 @@ func (m *Machine) serve(name string, calls ...call) {
 		switch g := m.groups[name]; {
 		case g != nil && g.out.busy():
 			g.out.queued = append(g.out.queued, c)
+		case !m.admitSealed(g, c):
 		case shareRequests{m}.serve(c):
 		case !m.admitCall(name, c):
 		case g == nil || g.consumers == nil || g.state == dead || !m.serveInConsumerGroup(g, c):

@@ -48,6 +48,8 @@ func refuse(req kmsg.Request, code int16) kmsg.Response {
 		return &ShareOffsetsResponse{ErrorCode: code}
 	case MirrorCommit:
 		return &MirrorResponse{ErrorCode: code}
+	case *SealRequest:
+		return &SealResponse{ErrorCode: code}
 	case TxnCommit:
 		return refuse(req.OffsetCommitRequest, code)
 	case *kmsg.OffsetCommitRequest:

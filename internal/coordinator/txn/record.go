@@ -18,6 +18,7 @@ const (
 	tagNumber   = 10000 // of the value: i64
 	tagLast     = 10001 // of the value: i64 producer id, i16 epoch
 	tagInitTerm = 10002 // of the value, optional: u64
+	tagVetoed   = 10003 // of the value, optional: one byte
 	tagTopicID  = 10000 // of a topic: text
 )
 
@@ -48,6 +49,9 @@ func (s State) Value() []byte {
 	v.UnknownTags.Set(tagNumber, be.AppendUint64(nil, uint64(s.Number)))
 	v.UnknownTags.Set(tagLast, be.AppendUint16(be.AppendUint64(nil, uint64(s.Last.ID)), uint16(s.Last.Epoch)))
 	v.UnknownTags.Set(tagInitTerm, be.AppendUint64(nil, s.InitTerm))
+	if s.Vetoed {
+		v.UnknownTags.Set(tagVetoed, []byte{1})
+	}
 	return v.AppendTo(nil)
 }
 
@@ -82,7 +86,7 @@ func decodeValue(value []byte) (s State, err error) {
 	s = State{
 		Producer: Producer{v.ProducerID, v.ProducerEpoch}, Last: Producer{int64(be.Uint64(last)), int16(be.Uint16(last[8:]))},
 		Timeout: time.Duration(v.TimeoutMillis) * time.Millisecond, Phase: v.State, Number: int64(be.Uint64(number)),
-		Started: v.StartTimestamp, Updated: v.LastUpdateTimestamp,
+		Started: v.StartTimestamp, Updated: v.LastUpdateTimestamp, Vetoed: len(tag(&v.UnknownTags, tagVetoed)) > 0,
 	}
 	if term := tag(&v.UnknownTags, tagInitTerm); len(term) == 8 {
 		s.InitTerm = be.Uint64(term)

@@ -71,6 +71,7 @@ type State struct {
 	Started    int64       // ms; -1 before the first transaction
 	Updated    int64       // ms
 	InitTerm   uint64      // the coordinator's term at the last Init; 0 if the record does not say
+	Vetoed     bool        // the latest transaction can only abort
 }
 
 // Unknown is the state of an id that is not stored.

@@ -91,7 +91,7 @@ func (s State) Add(env Env, caller Producer, partitions []Partition) (Step, erro
 	case s.Phase != Ongoing:
 		// The term keeps numbers ascending even if the log has lost its end.
 		s.Number = max(s.Number+1, int64(env.Term)<<32)
-		s.Phase, s.Last, s.Started = Ongoing, Nobody, env.Now.UnixMilli()
+		s.Phase, s.Last, s.Started, s.Vetoed = Ongoing, Nobody, env.Now.UnixMilli(), false
 	}
 	s.Partitions = slices.Concat(s.Partitions, partitions)
 	slices.SortFunc(s.Partitions, Partition.compare)
@@ -123,6 +123,8 @@ func (s State) End(env Env, caller Producer, commit bool) (Step, error) {
 		return Step{}, err
 	}
 	switch {
+	case commit && s.Vetoed:
+		return Step{}, kerr.TransactionAbortable
 	case s.Phase == Ongoing:
 		return s.prepare(env, commit), nil
 	case s.Phase == Empty || s.Commits() != commit:
@@ -144,6 +146,8 @@ func (s State) EndAndBump(env Env, caller Producer, commit bool) (Step, error) {
 		return Step{}, ErrPreparing
 	case s.Phase != Ongoing && commit:
 		return Step{}, kerr.InvalidTxnState
+	case commit && s.Vetoed:
+		return Step{}, kerr.TransactionAbortable
 	}
 	// An abort without a transaction fences the writes that may still be on their way.
 	step := s.bumped().prepare(env, commit)
@@ -154,6 +158,8 @@ func (s State) EndAndBump(env Env, caller Producer, commit bool) (Step, error) {
 // endAgain answers a holder that has not heard of its transaction's end.
 func (s State) endAgain(env Env, commit bool) (Step, error) {
 	switch {
+	case commit && s.Vetoed:
+		return Step{}, kerr.TransactionAbortable
 	case s.Commits() != commit:
 		return Step{}, kerr.InvalidTxnState
 	case !s.Exhausted():
@@ -169,6 +175,16 @@ func (s State) endAgain(env Env, commit bool) (Step, error) {
 
 // TimeOut aborts an ongoing transaction. Its producer can go on after it has asked for a new epoch.
 func (s State) TimeOut(env Env) Step { return s.bumped().prepare(env, false) }
+
+// Veto keeps the transaction with a number from committing, if it is ongoing. Unlike TimeOut it leaves the
+// epoch alone, so a producer of either version can abort and go on.
+func (s State) Veto(env Env, number int64) Step {
+	if s.Phase != Ongoing || s.Number != number || s.Vetoed {
+		return Step{State: s}
+	}
+	s.Vetoed = true
+	return s.changed(env)
+}
 
 // Complete ends a prepared transaction whose markers are written.
 func (s State) Complete(env Env) Step {

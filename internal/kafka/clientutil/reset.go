@@ -58,6 +58,9 @@ func (g Group) CommitReset(ctx context.Context, client *kgo.Client, resets []Res
 	if errors.Is(err, kerr.UnknownMemberID) {
 		return explained{cause: kerr.NonEmptyGroup, text: fmt.Sprintf("group %q now has members: stop them first", g.Name)}
 	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return explained{cause: kerr.UnknownTopicOrPartition, text: fmt.Sprintf("cannot commit offsets of group %q: a topic was deleted, or is sealed for a switch (see raftsman mirror status)", g.Name)}
+	}
 	if err != nil {
 		return fmt.Errorf("commit offsets of group %q: %w", g.Name, err)
 	}

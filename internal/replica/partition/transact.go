@@ -50,6 +50,17 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 	return oldest, ok && p.leading && !p.restoring && !p.mirror.Load().open()
 }
 
+// OpenByProducer returns the transactions that are open in what this replica has applied.
+func (p *Partition) OpenByProducer() map[int64]Transaction {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	open := make(map[int64]Transaction, len(p.openNow))
+	for id, t := range p.openNow {
+		open[id] = t.Transaction
+	}
+	return open
+}
+
 // Outcomes returns the transactions that are open, and the aborted ones that the log still has.
 func (p *Partition) Outcomes() (open []OpenTransaction, aborted []record.Aborted, err error) {
 	p.applyMu.Lock()
