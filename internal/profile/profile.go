@@ -73,7 +73,9 @@ func (p *Profile) files() []*string {
 }
 
 // Read reads a profile. The files that it names are relative to its directory, and become absolute.
-func Read(name string) (p Profile, err error) {
+func Read(name string) (Profile, error) { return read(name, (*Profile).validate) }
+
+func read(name string, validate func(*Profile) error) (p Profile, err error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return p, err
@@ -100,7 +102,7 @@ func Read(name string) (p Profile, err error) {
 			return p, fmt.Errorf("%s: password-file: %w", name, err)
 		}
 	}
-	if err := p.validate(); err != nil {
+	if err := validate(&p); err != nil {
 		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	return p, nil
@@ -126,8 +128,10 @@ func withoutValues(err error) string {
 
 func (p *Profile) validate() error {
 	switch p.Mechanism = strings.ToUpper(p.Mechanism); {
+	case p.Mechanism == MSKIAM:
+		return errors.New("mechanism: only the credentials of a mirror can use " + MSKIAM)
 	case p.Mechanism != "" && p.Mechanism != auth.Plain && auth.HashOf(p.Mechanism) == nil:
-		return errors.New("mechanism: use SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN; for OAUTHBEARER give only token-file")
+		return errors.New("mechanism: use SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, or in a mirror AWS_MSK_IAM; for OAUTHBEARER give only token-file")
 	case (p.Cert == "") != (p.Key == ""):
 		return errors.New("give cert and key together")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
 const (
@@ -36,7 +37,15 @@ func (c Connector) Connect(m cluster.Mirror, opts ...kgo.Opt) (*kgo.Client, erro
 	if c.Dial == nil {
 		c.Dial = dial.TCP(dialTimeout)
 	}
-	return p.Kafka(c.Dial, append([]kgo.Opt{kgo.SeedBrokers(m.From...), kgo.ClientID(ClientID)}, opts...)...)
+	opts = append([]kgo.Opt{kgo.SeedBrokers(m.From...), kgo.ClientID(ClientID)}, opts...)
+	if p.Mechanism == profile.MSKIAM {
+		keys, err := objstore.AWSCredentials(processTimeout)
+		if err != nil {
+			return nil, fmt.Errorf("credentials %s: %w", m.Credentials, err)
+		}
+		opts = append(opts, kgo.SASL(mskLogin(keys)))
+	}
+	return p.Kafka(c.Dial, opts...)
 }
 
 // Profile reads a mirror's credentials. They are valid only for the brokers that their file names,
@@ -50,7 +59,7 @@ func (c Connector) Profile(m cluster.Mirror) (p profile.Profile, err error) {
 	case c.CredentialsDir == "":
 		return p, fmt.Errorf("credentials %s: start every node with --mirror-credentials-dir, and put %[1]s.yaml there", m.Credentials)
 	}
-	if p, err = profile.Read(filepath.Join(c.CredentialsDir, m.Credentials+".yaml")); err != nil {
+	if p, err = profile.ReadSource(filepath.Join(c.CredentialsDir, m.Credentials+".yaml")); err != nil {
 		return profile.Profile{}, fmt.Errorf("credentials %s: %w", m.Credentials, err)
 	}
 	for _, addr := range m.From {
