@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -39,4 +42,46 @@ func (s *Store) SetMirroredACLs(ctx context.Context, o ACLOrigin, acls []auth.AC
 		edits[i] = edit{key: key, next: func(kv *mvccpb.KeyValue) ([]clientv3.Op, error) { return replace(key, kv, a, keep) }}
 	}
 	return s.editAccess(ctx, edits)
+}
+
+// OtherACLs returns the ACLs that would be in force without those of an origin, in order.
+func (v *View) OtherACLs(o ACLOrigin) (found []auth.ACL) {
+	prefix := o.prefix()
+	for key, a := range v.acls {
+		if id, ok := strings.CutPrefix(key, prefix); !ok || id != a.ID() {
+			found = append(found, a)
+		}
+	}
+	slices.SortFunc(found, auth.ACL.Compare)
+	return slices.Compact(found)
+}
+
+// AdoptACLs moves the ACLs that match to the keys of an origin, and waits until the view shows that. They
+// stay in force throughout. It takes none from a mirror that still copies ACLs.
+func (s *Store) AdoptACLs(ctx context.Context, o ACLOrigin, match func(auth.ACL) bool) error {
+	v, owners := s.View(), []string{o.prefix()}
+	for name, m := range v.Mirrors {
+		if m.ACLs && !m.Promoted {
+			owners = append(owners, ACLOrigin{name, m.ClusterID}.prefix())
+		}
+	}
+	var adopted []auth.ACL
+	var deletions []edit
+	for _, id := range slices.Sorted(maps.Keys(v.acls)) {
+		owned := slices.ContainsFunc(owners, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
+		if a, key := v.acls[id], s.keys.ACL(id); !owned && a.Validate() == nil && match(a) {
+			adopted = append(adopted, a)
+			deletions = append(deletions, edit{key: key, next: func(kv *mvccpb.KeyValue) ([]clientv3.Op, error) { return replace(key, kv, nil, false) }})
+		}
+	}
+	slices.SortFunc(adopted, auth.ACL.Compare)
+	errs, stored := s.SetMirroredACLs(ctx, o, slices.Compact(adopted), true)
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	errs, deleted := s.editAccess(ctx, deletions)
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	return s.AwaitRevision(ctx, max(stored, deleted))
 }

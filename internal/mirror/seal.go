@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
 )
 
 // transactionGrace is how long open transactions may take to end before a seal aborts them.
@@ -77,8 +78,9 @@ func (r *round) awaitSeal(local map[string][]report.Partition) {
 
 // reverse lets the sealed topics follow those of the same name at the new primary. Each partition then checks
 // that it is the origin of that copy. A topic that is not listed stays sealed, because it may only be hidden.
+// The ACLs are replaced first, so that no new record is served under a grant that the new primary has revoked.
 func (r *round) reverse(ctx context.Context) {
-	var topics []cluster.TopicName
+	var listed []source.Topic
 	for _, name := range r.view.MirrorTopics(r.name) {
 		switch local, there := r.view.Topics.Get(name), r.source.Topic(name); {
 		case local.Mirror.State != cluster.TopicSealed:
@@ -86,8 +88,19 @@ func (r *round) reverse(ctx context.Context) {
 			r.report(finding(report.Error, report.TopicSealed, name, "the topic stays sealed, because the new primary does not list it: "+
 				"check the rights of the mirror's user, or make it writable here with raftsman mirror promote %s --topics %s --force", r.name, name))
 		case there.Err == nil:
-			topics = append(topics, cluster.TopicName{Name: name, ID: local.ID})
+			listed = append(listed, *there)
 		}
+	}
+	if len(listed) == 0 {
+		return
+	}
+	var topics []cluster.TopicName
+	reported := len(r.result.Findings)
+	for _, t := range r.syncACLs(ctx, listed) {
+		topics = append(topics, cluster.TopicName{Name: t.Name, ID: r.view.Topics.Get(t.Name).ID})
+	}
+	if len(topics) == len(listed) { // syncTopics reports the same
+		r.result.Findings = r.result.Findings[:reported]
 	}
 	errs, rev := r.writer.EditTopics(ctx, topics, func(i int, t *cluster.Topic) error {
 		if t.Mirror.State == cluster.TopicSealed {

@@ -113,6 +113,9 @@ func (s *Service) Resume(ctx context.Context, name string) error {
 // Promote asks the controller for a promotion, and does not wait for it. It adds to a waiting promotion.
 func (s *Service) Promote(ctx context.Context, name string, p cluster.Promotion) error {
 	s.await(ctx, func(v *cluster.View) bool { return !v.Mirrors[name].Decided() })
+	if !p.Force {
+		s.refreshACLs(ctx, name)
+	}
 	return s.edit(ctx, "promote", name, func(m *cluster.Mirror) {
 		if covered := m.Decided() && (len(m.Promote.Topics) == 0 || slices.Equal(m.Promote.Topics, p.Topics)); !covered {
 			m.Promote = &p

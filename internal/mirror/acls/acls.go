@@ -1,4 +1,8 @@
 // Package acls copies the topic, group and transactional-id ACLs of a mirror's source.
+//
+// A mirror changes only the ACLs under its own keys. Those that a former primary has kept become its own
+// when their topics begin to follow (adopt.go). A change that would also affect promoted topics, or topics
+// outside the mirror, is made with one ACL per topic (narrow.go).
 package acls
 
 import (
@@ -21,10 +25,10 @@ import (
 // Sync makes the mirror's ACLs follow the source's, if m asks for that and has the source's cluster
 // id. It calls record for each change.
 //
-// arriving are the topics that the caller wants to create next. It must create none after an error, or
-// after a finding of that severity without a subject. With a subject, only that topic must wait.
+// arriving are the topics that the caller wants to create next, or the sealed ones that it wants to follow. All
+// must wait after an error, or after a finding of that severity without a subject. With a subject, only that topic must.
 func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name string, m cluster.Mirror, arriving []string, record func(audit.Event)) ([]report.Finding, error) {
-	if !m.ACLs || m.ClusterID == "" || len(arriving) == 0 && scopeOf(store.View(), name, m).ended {
+	if !m.ACLs || m.ClusterID == "" || len(arriving) == 0 && scopeOf(store.View(), name, m, nil).finished() {
 		return nil, nil
 	}
 	listed, err := list(ctx, client, m)
@@ -32,10 +36,17 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 		return explain(err)
 	}
 	v, origin := store.View(), cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
-	m.Promote = cmp.Or(m.Promote, v.Mirrors[name].Promote) // it may have begun during the listing
-	topics := scopeOf(v, name, m)
-	topics.arriving = slices.Sorted(slices.Values(arriving))
-	p := newPlan(topics, listed, v.MirroredACLs(origin))
+	if now := v.Mirrors[name]; now.Promote != nil { // it may have begun during the listing
+		m.Promote, m.Switch = now.Promote, now.Switch
+	}
+	topics := scopeOf(v, name, m, arriving)
+	if match := topics.adoptable(v, listed); match != nil {
+		if err := store.AdoptACLs(ctx, origin, match); err != nil {
+			return nil, fmt.Errorf("take over the local ACLs: %w", err)
+		}
+		v = store.View()
+	}
+	p := newPlan(topics, listed, v.MirroredACLs(origin), v.OtherACLs(origin))
 	findings := p.report(v)
 	for _, s := range p.steps() {
 		errs, rev := store.SetMirroredACLs(ctx, origin, s.acls, s.keep)
@@ -51,11 +62,7 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 			return findings, fmt.Errorf("store the source's ACLs: %w", err)
 		}
 	}
-	var local []auth.ACL
-	if policy := store.View().Policy(); policy != nil && len(p.lost)+len(p.revoked) > 0 {
-		local = policy.ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: auth.TopicType, Pattern: auth.AnyPattern})
-	}
-	return slices.Concat(findings, p.unprotected(local), p.exposed(local)), nil
+	return findings, nil
 }
 
 // Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,
@@ -70,7 +77,8 @@ func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string
 	case err != nil:
 		return explain(err)
 	}
-	return newPlan(scopeOf(v, name, m), listed, v.MirroredACLs(cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID})).report(v), nil
+	origin := cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
+	return newPlan(scopeOf(v, name, m, nil), listed, v.MirroredACLs(origin), v.OtherACLs(origin)).report(v), nil
 }
 
 // list returns all of the source's ACLs in order, or none.
@@ -117,7 +125,7 @@ func explain(err error) ([]report.Finding, error) {
 			Message: "the source's ACLs cannot be listed, so neither they nor new topics are copied: allow the mirror's user to describe the source cluster, or use --acls=false",
 		}}, nil
 	}
-	return nil, fmt.Errorf("list the source's ACLs: %w", err)
+	return nil, fmt.Errorf("list the source's ACLs: %w; if the source does not support that, use --acls=false", err)
 }
 
 func event(mirror string, a auth.ACL, created bool) audit.Event {

@@ -2,56 +2,38 @@ package acls
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
-
-// maxFindings bounds the findings of one code.
-const maxFindings = 100
 
 // A plan says which ACLs a mirror should have.
 type plan struct {
 	scope
-	have, want map[auth.ACL]bool
-	lost       []auth.ACL // the denies that cannot be copied
-	allows     []auth.ACL // of the source, copied or not
-	revoked    []auth.ACL // the allows that stay only for promoted topics
-	findings   []report.Finding
-	counts     map[string]int // of findings, by code
+	findings
+	have, want  map[auth.ACL]bool
+	source      index
+	others      index           // the local ACLs that are not the mirror's
+	moved       map[string]bool // the principals that may read or write a fixed topic
+	unsupported []auth.ACL      // the denies that cannot be copied
+	skipped     []auth.ACL      // the denies that are copied only for following topics
+	room        int             // for more ACLs of single topics
 }
 
-// newPlan takes a complete listing of the source's ACLs.
-func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
-	p := &plan{scope: s, have: have, want: map[auth.ACL]bool{}, counts: map[string]int{}}
-	var denies []auth.ACL
-	others := 0
-	for _, a := range listed {
-		switch err := representable(a); {
-		case a.Type != auth.TopicType && a.Type != auth.GroupType && a.Type != auth.TransactionalIDType:
-			others++
-		case err != nil || a.Permission == auth.Deny && s.frozen(a) && !have[a]:
-			if a.Permission != auth.Allow {
-				p.lost = append(p.lost, a)
-			}
-			if err != nil && s.concerns(a) {
-				p.add(warning("acl-unsupported", a.Principal, "the ACL (%s) is not copied: %v; replace it at the source, or create an equivalent here", a, err))
-			}
-		case a.Permission == auth.Deny:
-			denies = append(denies, a)
-		case have[a] || s.concerns(a):
-			p.allows = append(p.allows, a)
-		}
+// newPlan takes a complete listing of the source's ACLs, the mirror's own, and the other local ones.
+func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool, others []auth.ACL) *plan {
+	p := &plan{
+		scope: s, have: have, want: map[auth.ACL]bool{}, source: indexOf(listed), others: indexOf(others),
+		findings: findings{counts: map[report.Finding]int{}, exposed: map[string]bool{}},
+		room:     len(listed) + maxNarrowed - len(have),
 	}
-	if others > 0 {
-		p.add(note("acls-cluster", "ACLs on the cluster, on users and on delegation tokens (%d) are never copied: create those that you need here", others))
-	}
-	for _, a := range p.allows {
+	local := slices.AppendSeq(slices.Clone(others), maps.Keys(have))
+	p.moved = usersOf(local, s.fixed)
+	allows, denies := p.classify(listed)
+	for _, a := range allows {
 		p.allow(a)
 	}
 	granted := slices.Collect(maps.Keys(p.want))
@@ -60,8 +42,50 @@ func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 			p.keep(a)
 		}
 	}
-	p.keepFrozen()
+	for _, a := range p.skipped {
+		p.expose(a, p.narrow(a, covered(a, s.following), 0), "is missing here: create it, at least for this topic")
+		p.ignored(a, "added")
+	}
+	p.retain()
+	p.compare(others, s.serviceGrants(local))
+	if begun := slices.Concat(s.promoted, s.promoting); len(begun) > 0 {
+		p.add(note("acls-promoted", "ACLs that apply to promoted topics, such as %s, no longer follow the source: change them here", begun[0]))
+	}
 	return p
+}
+
+// classify returns the allows that concern the mirror, and the denies that can be copied as they are.
+func (p *plan) classify(listed []auth.ACL) (allows, denies []auth.ACL) {
+	never := 0
+	for _, a := range listed {
+		switch err := representable(a); {
+		case !copiedType(a):
+			never++
+		case err != nil:
+			if a.Permission != auth.Allow {
+				p.unsupported = append(p.unsupported, a)
+			}
+			if p.concerns(a) {
+				p.lose("acl-unsupported", a, err.Error()+"; replace it at the source, or create an equivalent here and use --acls=false, which keeps the copied ACLs")
+			}
+		case a.Permission == auth.Allow:
+			if p.have[a] || touches(a, p.following) || p.concerns(a) && !p.finished() {
+				allows = append(allows, a)
+			}
+		case p.have[a] || !p.frozen(a):
+			denies = append(denies, a)
+		case !p.others.includes(a):
+			p.skipped = append(p.skipped, a)
+		}
+	}
+	if never > 0 {
+		p.add(note("acls-cluster", "ACLs on the cluster, on users and on delegation tokens (%d) are never copied: create those that you need here", never))
+	}
+	return allows, denies
+}
+
+func copiedType(a auth.ACL) bool {
+	return a.Type == auth.TopicType || a.Type == auth.GroupType || a.Type == auth.TransactionalIDType
 }
 
 func representable(a auth.ACL) error {
@@ -71,45 +95,63 @@ func representable(a auth.ACL) error {
 	return a.Validate()
 }
 
-func firstOverlap(a auth.ACL, others []auth.ACL) int {
-	return slices.IndexFunc(others, func(b auth.ACL) bool { return overlap(a, b) })
+// usersOf returns the principals that are allowed to read or write one of some sorted topics.
+func usersOf(acls []auth.ACL, topics []string) map[string]bool {
+	users := map[string]bool{}
+	for _, a := range acls {
+		if a.Permission == auth.Allow && (a.Operation == auth.Read || a.Operation == auth.Write || a.Operation == auth.All) && touches(a, topics) {
+			users[a.Principal] = true
+		}
+	}
+	return users
 }
 
-// allow keeps an allow, unless it would grant more here than at the source. An allow for a promoted
-// topic is never added, but its warning stays.
+// frozen reports whether an application that runs here may rely on an ACL, or on its absence. Nothing ties
+// a group or a transactional id to a topic, so their ACLs go by the principal.
+func (p *plan) frozen(a auth.ACL) bool {
+	switch {
+	case p.ended && !touches(a, p.arriving):
+		return true
+	case a.Type == auth.TopicType:
+		return touches(a, p.fixed)
+	}
+	return p.moved[a.Principal] || p.moved[everyone] || a.Principal == everyone && len(p.moved) > 0
+}
+
+// allow copies as much of an allow as grants no more than at the source, and nothing outside the mirror.
 func (p *plan) allow(a auth.ACL) {
-	if i := firstOverlap(a, p.lost); i >= 0 && (!p.have[a] || !p.frozen(a) && !p.frozen(p.lost[i])) {
-		p.add(warning("acl-withheld", a.Principal, "the ACL (%s) is not copied, because the ACL (%s) restricts it and cannot be copied: create suitable ACLs here", a, p.lost[i]))
-	} else if topic := firstCovered(a, p.foreign); topic != "" && !p.have[a] {
-		p.add(warning("acl-withheld", a.Principal, "the ACL (%s) is not copied, because it would grant access to topic %s, which is not part of this mirror: create it or a narrower ACL here (with --acl-allow-unnamed, a topic without ACLs is open to all)", a, topic))
-	} else if p.have[a] || !p.frozen(a) {
+	unsupported, skipped := firstOverlap(a, p.unsupported), firstOverlap(a, p.skipped)
+	switch {
+	case unsupported < 0 && (p.have[a] || skipped < 0 && !touches(a, p.promoted, p.foreign)):
 		p.keep(a)
+	case p.others.includes(a), p.have[a] && p.frozen(a) && !touches(a, p.following):
+	case unsupported >= 0:
+		p.withhold(a, p.unsupported[unsupported])
+	case a.Type != auth.TopicType:
+		p.withhold(a, p.skipped[skipped])
+	default:
+		p.allowByTopic(a)
 	}
 }
 
 func (p *plan) keep(a auth.ACL) {
 	p.want[a] = true
-	if topic := firstCovered(a, p.foreign); topic != "" {
-		p.add(warning("acl-beyond-mirror", a.Principal, "the copied ACL (%s) also applies to topic %s, which is not part of this mirror: if that is not intended, narrow it at the source", a, topic))
+	if topics := covered(a, p.foreign); len(topics) > 0 && !p.reversed {
+		p.add(warning("acl-beyond-mirror", a.Principal, "the copied ACL (%s) also applies to topic %s, which is not part of this mirror: if that is not intended, narrow it at the source", a, topics[0]))
 	}
 }
 
-// keepFrozen keeps the ACLs of promoted topics. An allow that only stays for this reason keeps its denies.
-func (p *plan) keepFrozen() {
-	for a := range p.have {
-		if a.Permission == auth.Allow && !p.want[a] && p.frozen(a) {
-			p.revoked = append(p.revoked, a)
-		}
+func (p *plan) withhold(allow, deny auth.ACL) {
+	p.lose("acl-withheld", allow, "the ACL ("+deny.String()+") restricts it and cannot be copied; replace that at the source, or create the allow here with the denials that it needs")
+}
+
+// lose reports an ACL that is not copied. It is only a note if no promotion can lose it any more.
+func (p *plan) lose(code string, a auth.ACL, why string) {
+	f := warning(code, a.Principal, "the ACL (%s) is not copied: %s", a, why)
+	if a.Type == auth.TopicType && touches(a, p.promoted) && !touches(a, p.following, p.promoting) {
+		f.Severity = report.Note
 	}
-	slices.SortFunc(p.revoked, auth.ACL.Compare)
-	for a := range p.have {
-		if p.frozen(a) || a.Permission == auth.Deny && firstOverlap(a, p.revoked) >= 0 {
-			p.want[a] = true
-		}
-	}
-	if len(p.promoted) > 0 {
-		p.add(note("acls-promoted", "ACLs that apply to promoted topics, such as %s, no longer follow the source: change them here", p.promoted[0]))
-	}
+	p.add(f)
 }
 
 // A step stores or deletes ACLs.
@@ -119,12 +161,23 @@ type step struct {
 }
 
 // steps are in an order that never allows more than the old or the new ACLs do. Each needs the
-// success of those before it.
+// success of those before it. The parts of an allow come first, so that narrowing it locks nobody out.
 func (p *plan) steps() []step {
+	removed := difference(p.have, p.want, auth.Allow)
+	var parts, added []auth.ACL
+	wider := indexOf(removed)
+	for _, a := range difference(p.want, p.have, auth.Allow) {
+		if wider.includes(a) {
+			parts = append(parts, a)
+		} else {
+			added = append(added, a)
+		}
+	}
 	return []step{
-		{difference(p.have, p.want, auth.Allow), false},
+		{parts, true},
+		{removed, false},
 		{difference(p.want, p.have, auth.Deny), true},
-		{difference(p.want, p.have, auth.Allow), true},
+		{added, true},
 		{difference(p.have, p.want, auth.Deny), false},
 	}
 }
@@ -137,40 +190,4 @@ func difference(in, notIn map[auth.ACL]bool, permission auth.Permission) (found 
 	}
 	slices.SortFunc(found, auth.ACL.Compare)
 	return found
-}
-
-// report completes the findings with what the local cluster lacks. Call it once.
-func (p *plan) report(v *cluster.View) []report.Finding {
-	if v.Security == nil && len(p.want) > 0 {
-		p.add(warning("acls-not-enforced", "", "this cluster is not secured, so it stores the copied ACLs but lets anyone read the mirrored topics: turn security on"))
-	}
-	missing := map[string]bool{}
-	for a := range p.want {
-		if user, single := userOf(a); single && a.Permission == auth.Allow && user != "ANONYMOUS" && (v.Policy() == nil || v.Policy().Users[user].SCRAM == nil) {
-			missing[user] = true
-		}
-	}
-	for _, user := range slices.Sorted(maps.Keys(missing)) {
-		p.add(warning("user-missing", user, "user %s has ACLs but no password here, because passwords cannot be copied: create the user, unless it logs in with a certificate or a token", user))
-	}
-	for _, code := range slices.Sorted(maps.Keys(p.counts)) {
-		if more := p.counts[code] - maxFindings; more > 0 {
-			p.findings = append(p.findings, warning(code, "", "%d more findings of this kind are not shown", more))
-		}
-	}
-	return p.findings
-}
-
-func (p *plan) add(f report.Finding) {
-	if p.counts[f.Code]++; p.counts[f.Code] <= maxFindings {
-		p.findings = append(p.findings, f)
-	}
-}
-
-func warning(code, subject, format string, args ...any) report.Finding {
-	return report.Finding{Severity: report.Warning, Code: code, Subject: subject, Message: fmt.Sprintf(format, args...)}
-}
-
-func note(code, format string, args ...any) report.Finding {
-	return report.Finding{Severity: report.Note, Code: code, Message: fmt.Sprintf(format, args...)}
 }

@@ -1,7 +1,9 @@
 package acls
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -31,24 +33,27 @@ func TestPlan(t *testing.T) {
 	}
 	m, ours := cluster.Mirror{Topics: []string{"a*"}}, cluster.Topic{Mirror: cluster.TopicMirror{Name: "m", State: cluster.TopicMirrored}}
 	topics := map[string]cluster.Topic{"a1": ours, "a2": ours, "__consumer_offsets": {}}
+	others := ""
 	check := func(source, local, wantSteps string, wantCodes ...string) {
 		t.Helper()
 		have := map[auth.ACL]bool{}
 		for _, a := range parse(local) {
 			have[a] = true
 		}
-		p := newPlan(scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", m), parse(source), have)
+		p := newPlan(scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", m, nil), parse(source), have, parse(others))
 		var steps, codes []string
 		for _, s := range p.steps() {
 			for _, a := range s.acls {
-				steps = append(steps, map[bool]string{true: "+", false: "-"}[s.keep]+texts[a])
+				steps = append(steps, map[bool]string{true: "+", false: "-"}[s.keep]+cmp.Or(texts[a], fmt.Sprint(a.Permission, " ", a.Principal, " topic ", a.Name)))
 			}
 		}
-		for _, f := range p.findings {
-			codes = append(codes, f.Code)
+		for _, f := range p.found {
+			if f.Code != "acls-promoted" {
+				codes = append(codes, f.Code)
+			}
 		}
 		if strings.Join(steps, ", ") != wantSteps || !slices.Equal(codes, wantCodes) {
-			t.Errorf("steps %q, findings %v", steps, p.findings)
+			t.Errorf("steps %q, findings %v", steps, p.found)
 		}
 	}
 	check("allow User:u topic a1", "allow User:u topic a1", "")
@@ -64,21 +69,42 @@ func TestPlan(t *testing.T) {
 
 	topics["a-local"] = cluster.Topic{}
 	check("allow User:u topic a-local, deny User:v topic a-local", "", "")
-	check("allow User:u topic a~", "", "", "acl-withheld")
+	check("allow User:u topic a~", "", "+allow User:u topic a1, +allow User:u topic a2", "acl-narrowed")
 	check("allow User:u topic a~", "allow User:u topic a~", "", "acl-beyond-mirror")
 	check("deny User:u topic *", "", "+deny User:u topic *", "acl-beyond-mirror")
 	delete(topics, "a-local")
 
-	m.Promote = &cluster.Promotion{Topics: []string{"a1"}}
-	check("allow User:u group a1", "", "+allow User:u group a1", "acls-promoted")
-	check("deny User:u topic a~, allow User:u topic a2", "deny User:u topic a~", "+allow User:u topic a2", "acls-promoted")
-	check("deny User:u topic a~, allow User:u topic a2", "allow User:u topic a2", "", "acls-promoted")
-	check("allow User:u topic a~", "allow User:u topic a~, deny User:u topic a2", "-deny User:u topic a2", "acls-promoted")
-	check("", "deny User:u topic a~, deny User:u topic a2", "-deny User:u topic a2", "acls-promoted")
-	check("", "allow User:u topic a~, allow User:u topic a2", "-allow User:u topic a2", "acls-promoted")
-	check("deny User:u topic a1", "allow User:u topic a1, allow User:u topic a2", "-allow User:u topic a2", "acls-promoted")
-	check("", "allow User:u topic a~, deny User:u topic a2", "", "acls-promoted")
-	check("deny User:u topic a~, allow User:u topic a2", "", "", "acl-withheld", "acls-promoted")
-	m.Promote.Topics = nil
-	check("deny User:u group g", "allow User:u group g", "", "acls-promoted")
+	others = "allow User:u topic a~"
+	check("allow User:u topic a1", "", "+allow User:u topic a1", "acl-local")
+	check("deny Group:x topic a1, allow User:u topic a~", "", "", "acl-unsupported")
+	others = ""
+
+	const ignored, moved = "acl-not-followed", "allow User:u topic a1"
+	m.Promote = new(cluster.Promotion)
+	check("deny User:u group g", "allow User:u group g", "", ignored, ignored)
+	check(moved, "", "+"+moved)
+	check("deny User:u topic a~, "+moved, "", "", "acl-withheld", ignored)
+	check("allow Group:x topic a1", "", "", "acl-unsupported")
+	m.Switch.State = cluster.SwitchPrepared
+	check("deny User:u group g", moved, "-"+moved+", +deny User:u group g")
+
+	m.Switch, m.Promote = cluster.Switch{}, &cluster.Promotion{Topics: []string{"a1"}, Decided: true}
+	check(moved, "", "")
+	check("allow User:u group g", moved, "+allow User:u group g")
+	check("", moved+", allow User:u group g, allow User:u transactional-id t, allow User:v group g", "-allow User:v group g", ignored, ignored)
+	check("deny User:* transactional-id t, deny User:v group g", moved, "+deny User:v group g", ignored)
+	check("", moved+", allow User:* group *, deny User:v group g", "", ignored, ignored)
+	check("deny User:u topic a~, allow User:u topic a2", "deny User:u topic a~", "+allow User:u topic a2")
+	check("deny User:u topic a~, allow User:u topic a2", "", "+deny User:u topic a2, +allow User:u topic a2")
+	check("allow User:u topic a~", "allow User:u topic a~, deny User:u topic a2", "-deny User:u topic a2")
+	check("", "deny User:u topic a~", "+deny User:u topic a1, -deny User:u topic a~")
+	check("", "allow User:u topic a~, deny User:u topic a2", "+"+moved+", -allow User:u topic a~, -deny User:u topic a2")
+	check("deny User:u topic a1", moved+", allow User:u topic a2", "-allow User:u topic a2")
+	check("deny Group:x topic a2, allow User:u topic a~", "allow User:u topic a~", "+"+moved+", -allow User:u topic a~", "acl-unsupported", "acl-withheld")
+
+	m.Promote, m.Switch.State, topics["b"] = nil, cluster.SwitchReversed, cluster.Topic{}
+	check(moved+", allow User:u topic a2", "allow User:u topic *", "")
+	check(moved, "allow User:u topic *", "+"+moved+", +allow User:u topic b, -allow User:u topic *")
+	check("deny User:u topic *", "", "+deny User:u topic a1, +deny User:u topic a2")
+	check("", "allow User:u topic ax~, allow User:u topic b, allow User:u group g", "-allow User:u topic ax~", ignored)
 }

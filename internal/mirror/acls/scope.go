@@ -1,6 +1,7 @@
 package acls
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -10,91 +11,93 @@ import (
 
 // scope has the local topics by their relation to a mirror, each list in order.
 //
-// From the start of a topic's promotion, its ACLs no longer follow. Operators then revoke write
-// permission at the source, which must not lock the producers out here. A topic that arrives
-// later still gets its own ACLs first.
+// From the start of a topic's promotion, its users lose no right here. Operators then revoke write
+// permission at the source, which must not lock the producers out. A switch needs no such revocation.
 type scope struct {
-	mirror                      cluster.Mirror
-	mirrored, promoted, foreign []string
-	arriving                    []string // about to be created
-	ended                       bool     // all topics are promoted, or being promoted
+	mirror cluster.Mirror
+
+	following []string // get every change; they include arriving
+	arriving  []string // about to be created or reversed
+	promoting []string // only gain rights
+	promoted  []string
+	foreign   []string // not copied by this mirror
+	unmanaged []string // the foreign ones that get no ACLs from another mirror either
+	fixed     []string // lose no rights: promoting, promoted, and if reversed, unmanaged
+
+	reversed bool // this cluster was the primary, so its other topics may rely on the mirror's ACLs
+	ended    bool // all topics that have arrived are promoted, or being promoted
 }
 
-func scopeOf(v *cluster.View, name string, m cluster.Mirror) scope {
-	s := scope{mirror: m}
+func scopeOf(v *cluster.View, name string, m cluster.Mirror, arriving []string) scope {
+	s := scope{mirror: m, arriving: slices.Sorted(slices.Values(arriving)), reversed: m.Switch.State == cluster.SwitchReversed}
 	for topic, t := range v.Topics.All() {
+		ours, sealed := t.Mirror.Name == name && t.Mirror.State != "", t.Mirror.State == cluster.TopicSealed
+		s.reversed = s.reversed || ours && t.Mirror.Generation > 0
 		switch {
-		case strings.HasPrefix(topic, "__"):
-		case t.Mirror.Name != name || t.Mirror.State == "":
-			s.foreign = append(s.foreign, topic)
-		case t.Mirror.State != cluster.TopicMirrored, m.Promote.Selects(topic):
+		case strings.HasPrefix(topic, "__"), ours && s.arrives(topic):
+		case !ours, sealed:
+			if s.foreign = append(s.foreign, topic); sealed || !t.Mirror.Active() || !v.Mirrors[t.Mirror.Name].ACLs {
+				s.unmanaged = append(s.unmanaged, topic)
+			}
+		case !t.Mirror.Active(), m.Promoted, m.Decided() && m.Promote.Selects(topic):
 			s.promoted = append(s.promoted, topic)
+		case !m.Switching() && (t.Mirror.State == cluster.TopicPromoting || m.Promote.Selects(topic)):
+			s.promoting = append(s.promoting, topic)
 		default:
-			s.mirrored = append(s.mirrored, topic)
+			s.following = append(s.following, topic)
 		}
 	}
-	slices.Sort(s.mirrored)
-	slices.Sort(s.promoted)
-	slices.Sort(s.foreign)
-	s.ended = m.Promoted || len(s.promoted) > 0 && len(s.mirrored) == 0
+	s.fixed = slices.Concat(s.promoting, s.promoted)
+	s.ended = m.Promoted || len(s.fixed) > 0 && len(s.following) == 0
+	if s.following = append(s.following, arriving...); s.reversed {
+		s.fixed = append(s.fixed, s.unmanaged...)
+	}
+	for _, topics := range [][]string{s.following, s.promoting, s.promoted, s.foreign, s.unmanaged, s.fixed} {
+		slices.Sort(topics)
+	}
 	return s
 }
 
-// frozen reports whether an ACL must be neither added nor removed.
-func (s scope) frozen(a auth.ACL) bool {
-	return s.ended && firstCovered(a, s.arriving) == "" || firstCovered(a, s.promoted) != ""
+func (s scope) arrives(topic string) bool {
+	_, found := slices.BinarySearch(s.arriving, topic)
+	return found
 }
+
+// finished reports whether only an arriving topic can still get ACLs.
+func (s scope) finished() bool { return s.ended && len(s.promoting) == 0 }
 
 // concerns reports whether an ACL can apply to something that the mirror copies, now or later.
 func (s scope) concerns(a auth.ACL) bool {
 	name, prefixed := namesOf(a)
 	switch {
-	case a.Type != auth.TopicType || firstCovered(a, s.mirrored) != "" || firstCovered(a, s.arriving) != "":
+	case a.Type != auth.TopicType || touches(a, s.following, s.promoting):
 		return true
 	case !prefixed:
-		return s.mirror.Matches(name) && firstCovered(a, s.foreign) == ""
-	case strings.HasPrefix(name, "__"):
+		return s.mirror.Matches(name) && !touches(a, s.foreign)
+	case strings.HasPrefix(name, "__"), selectAll(s.mirror.Exclude, name):
 		return false
 	}
-	return len(s.mirror.Topics) == 0 || slices.ContainsFunc(s.mirror.Topics, func(pattern string) bool {
+	return len(s.mirror.Topics) == 0 || selectSome(s.mirror.Topics, name)
+}
+
+// exceeds reports whether a prefix or a wildcard may apply to future topics that the mirror does not select.
+func (s scope) exceeds(a auth.ACL) bool {
+	name, prefixed := namesOf(a)
+	return a.Type == auth.TopicType && prefixed && (selectSome(s.mirror.Exclude, name) || len(s.mirror.Topics) > 0 && !selectAll(s.mirror.Topics, name))
+}
+
+// selectSome reports whether patterns may match a name with a prefix.
+func selectSome(patterns []string, prefix string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		special := strings.IndexAny(pattern, `*?[\`)
-		return strings.HasPrefix(pattern, name) || special >= 0 && strings.HasPrefix(name, pattern[:special])
+		return strings.HasPrefix(pattern, prefix) || special >= 0 && strings.HasPrefix(prefix, pattern[:special])
 	})
 }
 
-// namesOf returns the name or the prefix that an ACL applies to. An unknown pattern may mean any name.
-func namesOf(a auth.ACL) (name string, prefixed bool) {
-	if a.Pattern == auth.Prefixed || a.Pattern == auth.Literal && a.Name != auth.Wildcard {
-		return a.Name, a.Pattern == auth.Prefixed
-	}
-	return "", true
-}
-
-func covers(a auth.ACL, resource string) bool {
-	name, prefixed := namesOf(a)
-	return resource == name || prefixed && strings.HasPrefix(resource, name)
-}
-
-// firstCovered returns the first of some sorted topics that an ACL applies to, or "".
-func firstCovered(a auth.ACL, topics []string) string {
-	name, _ := namesOf(a)
-	if i, _ := slices.BinarySearch(topics, name); a.Type == auth.TopicType && i < len(topics) && covers(a, topics[i]) {
-		return topics[i]
-	}
-	return ""
-}
-
-// userOf returns the one user that an ACL is about. Any other principal may include every user.
-func userOf(a auth.ACL) (name string, single bool) {
-	name, single = strings.CutPrefix(a.Principal, auth.UserPrefix)
-	return name, single && name != auth.Wildcard
-}
-
-// overlap reports whether two ACLs may apply to the same user and resource.
-func overlap(a, b auth.ACL) bool {
-	userA, singleA := userOf(a)
-	userB, singleB := userOf(b)
-	nameA, _ := namesOf(a)
-	nameB, _ := namesOf(b)
-	return a.Type == b.Type && (!singleA || !singleB || userA == userB) && (covers(a, nameB) || covers(b, nameA))
+// selectAll reports whether one of the patterns matches every name with a prefix.
+func selectAll(patterns []string, prefix string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, _ := path.Match(pattern, prefix) // a malformed pattern matches nothing
+		return matches && strings.HasSuffix(pattern, "*")
+	})
 }

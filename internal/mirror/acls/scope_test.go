@@ -21,8 +21,8 @@ func TestScopeOf(t *testing.T) {
 			topics[fmt.Sprint(prefix, i)] = cluster.Topic{Mirror: from}
 		}
 	}
-	s := scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", cluster.Mirror{Promoted: true})
-	if got := fmt.Sprint(s.mirrored, s.promoted, s.foreign, s.ended); got != "[m0 m1 m2 m3] [p0 p1 p2 p3] [o0 o1 o2 o3 s0 s1 s2 s3] true" {
+	s := scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", cluster.Mirror{}, nil)
+	if got := fmt.Sprint(s.following, s.promoted, s.foreign, s.ended); got != "[m0 m1 m2 m3] [p0 p1 p2 p3] [o0 o1 o2 o3 s0 s1 s2 s3] false" {
 		t.Error(got)
 	}
 }
@@ -30,7 +30,7 @@ func TestScopeOf(t *testing.T) {
 func TestWhichACLsConcernAMirror(t *testing.T) {
 	f := func(patterns, name string, pattern auth.Pattern, want bool) {
 		t.Helper()
-		s := scope{mirror: cluster.Mirror{Topics: strings.Fields(patterns)}, mirrored: []string{"old"}, arriving: []string{"new"}}
+		s := scope{mirror: cluster.Mirror{Topics: strings.Fields(patterns), Exclude: []string{"ex*", "one"}}, following: []string{"new", "old"}}
 		if s.concerns(allowOn("User:u", name, pattern)) != want {
 			t.Errorf("want %t", want)
 		}
@@ -43,6 +43,10 @@ func TestWhichACLsConcernAMirror(t *testing.T) {
 	f("ab", "x", auth.AnyPattern, true)
 	f("*b", "x", auth.Prefixed, true)
 	f("", "x", auth.Prefixed, true)
+	f("", "ex1", auth.Literal, false)
+	f("", "ex", auth.Prefixed, false)
+	f("", "e", auth.Prefixed, true)
+	f("", "one", auth.Prefixed, true)
 	f("", "__x", auth.Prefixed, false)
 }
 
@@ -51,7 +55,7 @@ func TestACLsOfOtherSubjectsDecideNothing(t *testing.T) {
 	f := func(change func(*auth.ACL), overlaps bool) {
 		t.Helper()
 		other := own
-		if change(&other); overlap(own, other) != overlaps || overlap(other, own) != overlaps || decides([]auth.ACL{other}, auth.Allow, own, "a") {
+		if change(&other); overlap(own, other) != overlaps || overlap(other, own) != overlaps || indexOf([]auth.ACL{other}).includes(own) != (other.Principal == everyone) {
 			t.Errorf("%v is misjudged", other)
 		}
 	}
@@ -61,21 +65,27 @@ func TestACLsOfOtherSubjectsDecideNothing(t *testing.T) {
 	f(func(a *auth.ACL) { a.Name = "ab" }, false)
 }
 
-func TestFindingsAreBounded(t *testing.T) {
-	for _, n := range []int{maxFindings, maxFindings + 5} {
-		denial, s := allowOn("User:denied", "t", auth.Prefixed), scope{promoted: []string{"t"}}
-		denial.Permission = auth.Deny
-		listed := []auth.ACL{denial, allowOn("User:*", "a", auth.Literal), allowOn("User:ANONYMOUS", "a", auth.Literal), denial}
-		listed[0].Name = "a"
-		for i := range n {
-			listed, s.mirrored = append(listed, allowOn(fmt.Sprint("User:", i), "a", auth.Literal)), append(s.mirrored, fmt.Sprintf("t%03d", i))
+func TestNarrowingAndFindingsAreBounded(t *testing.T) {
+	s := scope{promoted: []string{"t"}, fixed: []string{"t"}}
+	for i := range maxNarrowed + 10 {
+		s.following = append(s.following, fmt.Sprintf("t%05d", i))
+	}
+	s.arriving = s.following[:2*maxFindings]
+	denial := allowOn("User:denied", "t", auth.Prefixed)
+	denial.Permission = auth.Deny
+	listed := []auth.ACL{denial, allowOn("User:u", "t", auth.Prefixed)}
+	f := func(others []auth.ACL, want map[string]int) {
+		t.Helper()
+		p, got := newPlan(s, listed, nil, others), map[string]int{}
+		for _, f := range p.report(new(cluster.View)) {
+			if IsLoss(f) {
+				got[f.Code]++
+			}
 		}
-		p, got := newPlan(s, listed, nil), map[string]int{}
-		for _, f := range append(p.report(&cluster.View{Security: new(cluster.Security)}), p.exposed(nil)...) {
-			got[f.Code]++
-		}
-		if want := min(n, maxFindings+1); !maps.Equal(got, map[string]int{"user-missing": want, "topic-exposed": want, "acls-promoted": 1}) {
-			t.Errorf("%d users and topics give %v", n, got)
+		if len(p.want) > 0 || !maps.Equal(got, want) {
+			t.Errorf("%d ACLs, and the losses %v", len(p.want), got)
 		}
 	}
+	f(nil, map[string]int{"acl-withheld": 1, "topic-unprotected": 2 * maxFindings, "topic-exposed": maxFindings + 1})
+	f(listed, nil) // the remedies
 }
