@@ -105,7 +105,7 @@ func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *Survivor
 	case !prefer && (v.StoreSigns.Foreign != "" || v.StoreSigns.Claimed != ""):
 		return nil, errors.New("they may be a clone's, because the store has had signs that etcd does not know; if no clone has written them, " +
 			"as after a restore of older metadata, give --prefer-tiered-storage, which destroys the survivor's records where they differ")
-	case survivor.Foreign || topic.Mirror.Active():
+	case survivor.Foreign || topic.Mirror.Active() && topic.Mirror.State != cluster.TopicSealed:
 		return nil, errors.New("a partition that is being mirrored or restored gets its records from its source")
 	}
 	found.TakenOver, found.Missing = true, plan.Missing

@@ -236,6 +236,8 @@ func kafkaError(err error) error {
 		{partition.ErrPolicy, kerr.PolicyViolation},
 		{partition.ErrMirrored, kerr.PolicyViolation},
 		{partition.ErrPromoting, kerr.NotEnoughReplicas},
+		{partition.ErrSealed, kerr.PolicyViolation},
+		{partition.ErrSealing, kerr.NotEnoughReplicas},
 		{partition.ErrBusy, kerr.RequestTimedOut},
 		{partition.ErrRefilling, kerr.NotEnoughReplicas}, // clients try again, here
 		{partition.ErrStorage, kerr.KafkaStorageError},

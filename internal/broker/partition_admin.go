@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/raftsman/raftsman/internal/kafka"
 )
@@ -30,7 +31,24 @@ func (l localPartition) Producers() ([]kafka.ProducerInfo, error) {
 }
 
 // Mirrored implements kafka.PartitionAdmin.
-func (l localPartition) Mirrored() bool { return l.p.Mirror().Active() }
+func (l localPartition) Mirrored() bool { return l.p.Mirror().Copies() }
 
 // Mirrored implements kafka.PartitionAdmin.
 func (openingPartition) Mirrored() bool { return false }
+
+// ReadOnly implements kafka.PartitionAdmin.
+func (l localPartition) ReadOnly() error { return l.p.Mirror().Refusal() }
+
+// ReadOnly implements kafka.PartitionAdmin.
+func (openingPartition) ReadOnly() error { return nil }
+
+// Origin implements kafka.PartitionAdmin.
+func (l localPartition) Origin() (encoded []byte) {
+	if o, final := l.p.Mirror().Origin(); final {
+		encoded, _ = json.Marshal(o) // it has only plain fields
+	}
+	return encoded
+}
+
+// Origin implements kafka.PartitionAdmin.
+func (openingPartition) Origin() []byte { return nil }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
@@ -112,7 +113,7 @@ func (b *Broker) CommitInTransaction(ctx context.Context, by kafka.Transactor, c
 
 // AbortInPartition implements kafka.Transactions.
 func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error {
-	if b.Store.View().Topics.Get(p.Topic).Mirror.Active() {
+	if m := b.Store.View().Topics.Get(p.Topic).Mirror; m.Active() && m.State != cluster.TopicSealed {
 		return kafkaError(partition.ErrMirrored)
 	}
 	marker := partition.Marker{Transaction: partition.Transaction{ProducerID: producer.ID, Epoch: producer.Epoch}, CoordinatorEpoch: coordinatorEpoch}

@@ -49,3 +49,19 @@ func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
 		t.Errorf("a promoted topic is described as %s", out)
 	}
 }
+
+func TestRefusedWritesNameTheMirror(t *testing.T) {
+	clitest.ClearEnv(t)
+	source := testcluster.Start(t, 1, nil).Brokers()[0]
+	t.Setenv("RAFTSMAN_HTTP", testcluster.Start(t, 1, nil).Member(1).Node.HTTPAddr())
+	expectLine(t, 0, "", "topic create orders -p 1 --brokers "+source)
+	expectLine(t, 0, "a\n", "produce orders --brokers "+source)
+	expectLine(t, 0, "", "mirror create east --from "+source)
+	testwait.True(t, "the copy", func() bool {
+		out, _, _ := typed(t.Context(), "topic describe orders -o json")
+		return strings.Contains(out, `"end": 1`)
+	})
+	const why = "mirror east: the topic is mirrored"
+	expectLine(t, 3, "b\n", "produce orders", why)
+	expectLine(t, 3, "", "topic trim orders --before end --yes", why)
+}

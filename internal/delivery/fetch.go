@@ -108,7 +108,7 @@ func (w *window) next(f Fetch, s share.Settings) (offset int64, ok bool, err err
 	if err == nil && g.Start == share.Unset {
 		w.begin(s)
 	}
-	return offset, ok && offset < o.HighWatermark && (!s.Committed || offset < o.LastStable), err
+	return offset, ok && !w.p.Mirror().Frozen() && offset < o.HighWatermark && (!s.Committed || offset < o.LastStable), err
 }
 
 // take locks the available records of a read at offset, and returns the ranges that have none to deliver.

@@ -262,3 +262,23 @@ func TestBeginFixesTheStart(t *testing.T) {
 		t.Errorf("a group without state: %v", err)
 	}
 }
+
+func TestSealStopsDeliveries(t *testing.T) {
+	r := newRig(t, nil)
+	store := func(step partition.MirrorStep) {
+		result := make(chan error, 1)
+		r.p.Mirror().Store(0, step, nil, func(err error) { result <- err })
+		r.must(<-result)
+	}
+	r.write(partition.Write{Batch: batchOf(1, 1)})
+	r.expect(0)
+	r.write(partition.Write{Batch: batchOf(1, 1)})
+	store(partition.MirrorStep{Generation: 1, Seal: true})
+	if err := r.acknowledge(0, share.Accept); !errors.Is(err, share.ErrNotHeld) {
+		t.Errorf("an acknowledgement gets %v", err)
+	}
+	r.expect()
+	store(partition.MirrorStep{Generation: 1, Promote: true})
+	r.await(r.bell)
+	r.expect(0, 1)
+}

@@ -121,12 +121,15 @@ func (s *Server) listOffset(ctx context.Context, version int16, isolation int8, 
 		return err
 	}
 	if clientutil.WantsTiers(p) {
-		if part.Mirrored() {
-			clientutil.MarkMirrored(rp)
+		if why := part.ReadOnly(); why != nil {
+			clientutil.MarkMirrored(rp, why.Error())
 		}
 		if tiers := part.DescribeTiers(); tiers != nil {
 			tiers.AddTo(rp)
 		}
+	}
+	if clientutil.WantsOrigin(p) {
+		clientutil.SetOrigin(rp, part.Origin())
 	}
 	var ok bool
 	switch ts := p.Timestamp; {

@@ -148,6 +148,10 @@ type PartitionAdmin interface {
 	Producers() ([]ProducerInfo, error)
 	// Mirrored reports whether the partition is copied from another cluster, and not yet promoted.
 	Mirrored() bool
+	// ReadOnly says why a mirrored or sealed partition refuses writes. It is nil for others.
+	ReadOnly() error
+	// Origin returns the value for clientutil.SetOrigin.
+	Origin() []byte
 	// DescribeTiers returns nil unless the partition is tiered. It does not wait for the store.
 	DescribeTiers() *clientutil.PartitionTiers
 }

@@ -460,6 +460,10 @@ func (*memPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }
 
 func (*memPartition) Mirrored() bool { return false }
 
+func (*memPartition) ReadOnly() error { return nil }
+
+func (*memPartition) Origin() []byte { return nil }
+
 func (p *memPartition) EpochAt(int64) int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

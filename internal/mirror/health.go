@@ -83,7 +83,7 @@ type healthRound struct {
 func (r *healthRound) checkPartition(mirror string, p report.Partition) {
 	tp := cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 	switch {
-	case p.State == report.Promoted:
+	case p.State == report.Promoted, p.State == report.Sealed:
 		return
 	case p.State == report.Paused:
 	case p.State == report.Halted:
@@ -133,7 +133,9 @@ func (r *healthRound) checkOrphan(v *cluster.View, p *replica.LocalPartition) {
 	if _, leading := p.Partition.Offsets(); !leading || !p.Partition.Mirror().Active() {
 		return
 	}
-	if t := v.Topics.Get(p.Topic); t.ID == p.ID.TopicID && t.Mirror.Name == "" && t.Mirror.State != cluster.TopicPromoted {
+	if t, generation := v.Topics.Get(p.Topic), p.Partition.Mirror().Generation(); t.ID == p.ID.TopicID && generation > t.Mirror.Generation {
+		r.add(health.MirrorAhead(p.Topic, generation), cluster.TopicPartition{Topic: p.Topic, Partition: p.ID.Index})
+	} else if t.ID == p.ID.TopicID && t.Mirror.Name == "" && t.Mirror.State != cluster.TopicPromoted {
 		r.add(health.MirrorProblem{Why: health.MirrorOrphaned, Subject: p.Topic}, cluster.TopicPartition{Topic: p.Topic, Partition: p.ID.Index})
 	}
 }

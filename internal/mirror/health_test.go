@@ -41,6 +41,8 @@ func TestHealthOfPartition(t *testing.T) {
 	f(0, copyingWithLag(7, 900, false), "[]")
 	f(0, stalled, "[]") // the grace period starts again
 	f(time.Hour, report.Partition{State: report.Paused}, "[]")
+	f(0, report.Partition{State: report.Sealed}, "[]")
+	f(time.Hour, report.Partition{State: report.Sealed}, "[]")
 	f(0, copyingWithLag(7, 300, true), "[]")
 	f(0, copyingWithLag(7, 301, true), "[{lagging m  301 7 [t/0] 0}]")
 	f(0, report.Partition{State: report.Halted, Reason: "truncated", Missed: 4}, "[{halted m truncated 0 0 [t/0] 0} {missed m  0 4 [t/0] 0}]")

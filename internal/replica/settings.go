@@ -85,7 +85,7 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	doubtful := broken || r.lacksSettings(v)
 	s.Remote = remoteSettings(v, t, s, doubtful)
 	if m := t.Mirror; v.MirrorLevel() == nil {
-		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State]}
+		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State], Generation: m.Generation, Name: m.Name}
 	}
 	if s.CleanupCompact && !s.CleanupDelete || doubtful { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
@@ -102,7 +102,8 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 }
 
 var mirrorPhases = map[cluster.MirrorTopicState]partition.MirrorPhase{
-	cluster.TopicMirrored: partition.Mirrored, cluster.TopicPromoting: partition.Promoting, cluster.TopicPromoted: partition.Promoted,
+	cluster.TopicSealed: partition.Sealed, cluster.TopicMirrored: partition.Mirrored,
+	cluster.TopicPromoting: partition.Promoting, cluster.TopicPromoted: partition.Promoted,
 }
 
 // createdInternalSegment is the segment.bytes with which internal topics are created, as in Kafka. It gives way

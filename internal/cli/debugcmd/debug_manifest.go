@@ -126,6 +126,14 @@ func (s snapshotItem) line() string {
 func mirrorLine(s *partition.MirrorState) string {
 	line := fmt.Sprintf("mirror of topic id %s: source end %d, source epoch %d, caught up %s, %d offsets missed",
 		output.OrDash(s.Source), s.SourceEnd, s.SourceEpoch, output.OrDash(millis(cmp.Or(s.CaughtUp, -1))), s.Missed)
+	if s.Generation > 0 {
+		line += fmt.Sprintf("; generation %d", s.Generation)
+	}
+	if s.Sealed {
+		line += ", sealed for a switch"
+	} else if s.Unverified {
+		line += ", not verified against the source"
+	}
 	if s.Halted != "" {
 		line += fmt.Sprintf("; halted: %q", s.Halted)
 	}

@@ -63,6 +63,7 @@ type sender struct {
 	sent    int64 // records
 	last    int64 // the last line that was sent or skipped
 	first   failedRecord
+	refused *kgo.Record // one that got POLICY_VIOLATION
 }
 
 // failedRecord is the earliest record that was not acknowledged.
@@ -100,6 +101,10 @@ func (s *sender) sendAll(parent context.Context, source io.Reader) (err error) {
 		}
 	}
 	s.pending.Wait()
+	if errors.Is(s.first.err, kerr.PolicyViolation) {
+		why, _ := clientutil.WhyReadOnly(parent, s.client, s.refused.Topic, s.refused.Partition) // without it, the code is shown
+		s.first.err = clientutil.Explain(s.first.err, why)
+	}
 	return s.result(err)
 }
 
@@ -167,6 +172,8 @@ func (s *sender) done(r *kgo.Record, f failedRecord) {
 		return
 	case errors.Is(f.err, context.Canceled):
 		f.err = kgo.ErrRecordTimeout
+	case errors.Is(f.err, kerr.PolicyViolation):
+		s.refused = r
 	case errors.Is(f.err, kerr.MessageTooLarge):
 		f.err = clientutil.Explain(f.err, "its batch exceeds the topic's max.message.bytes: raise that, or give a smaller --max-message-bytes")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -78,8 +79,8 @@ func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
 		if err := t.confirm.Confirm(cmd, fmt.Sprintf("Permanently delete up to %s of topic %s?", output.Plural(records, "record", "records"), topic)); err != nil {
 			return err
 		}
-		if err := t.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-			return clientutil.DeleteRecords(ctx, adm, offsets)
+		if err := t.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+			return clientutil.DeleteRecords(ctx, adm, client, offsets)
 		}); errors.Is(err, kerr.PolicyViolation) {
 			return fmt.Errorf("trim topic %q: %w", topic, err)
 		} else if err != nil {

@@ -23,6 +23,7 @@ type MirrorProblem struct {
 const (
 	MirrorHalted      = "halted"
 	MirrorOrphaned    = "orphaned"
+	mirrorAhead       = "ahead"
 	MirrorStalled     = "stalled"
 	MirrorLagging     = "lagging"
 	MirrorMissed      = "missed"
@@ -30,6 +31,11 @@ const (
 	MirrorIncomplete  = "incomplete"
 	MirrorLate        = "late"
 )
+
+// MirrorAhead is the problem of a read-only partition whose log has a later generation than its topic.
+func MirrorAhead(topic string, generation int64) MirrorProblem {
+	return MirrorProblem{Why: mirrorAhead, Subject: topic, Detail: fmt.Sprintf("the log has generation %d", generation)}
+}
 
 // mirrorKinds has a template for each MirrorProblem.Why.
 var mirrorKinds = []struct {
@@ -44,6 +50,11 @@ var mirrorKinds = []struct {
 	{MirrorOrphaned, Finding{
 		Kind: "mirror-orphaned", Severity: Degraded, What: "topic $SUBJECT belongs to no mirror, but is still read-only in $PARTITIONS",
 		Do: `delete the topic, which destroys all its records, or make it writable: run etcdctl get $TOPICS/$SUBJECT, and put the whole value back with "mirror":{"state":"promoted"}`,
+	}},
+	{mirrorAhead, Finding{
+		Kind: "mirror-orphaned", Severity: Degraded, What: "topic $SUBJECT is read-only in $PARTITIONS, after a switch that the metadata of $NODES lacks",
+		Do: `check the connection of $NODES to etcd; if etcd was restored from an older copy and this cluster is to be the primary, run etcdctl get $TOPICS/$SUBJECT, ` +
+			`and put the whole value back with "mirror":{"state":"promoted","generation":N} for that generation, which gives up the records that only the other cluster has`,
 	}},
 	{MirrorStalled, Finding{
 		Kind: "mirror-stalled", Severity: Degraded, What: "mirror $SUBJECT is stalled with unknown lag in $PARTITIONS",

@@ -115,6 +115,8 @@ func (w *Writer) resolve(ctx context.Context, topic string, index int32) (to des
 			}
 		}
 		return to, missing // a retry finds a created topic
+	case t.Mirror.State == cluster.TopicSealed:
+		return to, problem{"topic " + topic + " is sealed for a switch, and so is read-only", "cancel the switch, or " + chooseAnother}
 	case t.Mirror.Active():
 		return to, problem{"topic " + topic + " is mirrored, and so is read-only", "promote it, or " + chooseAnother}
 	case !config.Bool(t.Config[config.DeadLetterOptIn]):

@@ -81,10 +81,11 @@ type origin struct {
 	group string
 }
 
-// waiting returns the origin's state and its waiting ranges, or nothing if another node leads.
+// waiting returns the origin's state and its waiting ranges, or nothing if another node leads or a switch
+// has sealed the partition.
 func (o origin) waiting() (*share.Group, []share.Range) {
 	state, _, leading := o.p.Shares().State()
-	if g := state.Group(o.group); g != nil && leading {
+	if g := state.Group(o.group); g != nil && leading && !o.p.Mirror().Frozen() {
 		return g, g.Archiving()
 	}
 	return nil, nil

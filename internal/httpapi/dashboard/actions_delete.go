@@ -60,7 +60,7 @@ func emptyTopic(ctx context.Context, c *call, in deletionRequest) (any, error) {
 		ends.Add(kadm.Offset{Topic: in.Topic, Partition: p, At: -1}) // the high watermark
 	}
 	adm.SetTimeoutMillis(int32(actionTimeout.Milliseconds()))
-	return nil, c.audit(auth.Topic(in.Topic), "delete all records", clientutil.DeleteRecords(ctx, adm, ends))
+	return nil, c.audit(auth.Topic(in.Topic), "delete all records", clientutil.DeleteRecords(ctx, adm, c.d.kafka.client, ends))
 }
 
 type groupRequest struct {

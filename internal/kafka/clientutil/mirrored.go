@@ -1,16 +1,42 @@
 package clientutil
 
 import (
+	"cmp"
+	"context"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// tagMirrored is an empty tagged field of a mirrored partition, in the response to a request with tagTiers.
-// Unlike MirroredMessage, it needs no Read permission.
+// tagMirrored is a tagged field of a mirrored or sealed partition, in the response to a request with tagTiers.
+// It says why writes are refused; earlier releases leave it empty. Unlike MirroredMessage, it needs no Read permission.
 const tagMirrored = 10001
 
-// MarkMirrored says in a response that the partition is mirrored.
-func MarkMirrored(p *kmsg.ListOffsetsResponseTopicPartition) { p.UnknownTags.Set(tagMirrored, nil) }
+// MarkMirrored says in a response that the partition is mirrored or sealed.
+func MarkMirrored(p *kmsg.ListOffsetsResponseTopicPartition, why string) {
+	p.UnknownTags.Set(tagMirrored, []byte(why))
+}
+
+const whyTimeout = 5 * time.Second
+
+// WhyReadOnly asks a partition's leader which mirror makes it refuse writes. It returns "" if none does.
+// DeleteRecords has no message for its errors, and the client drops those of Produce.
+func WhyReadOnly(ctx context.Context, client kmsg.Requestor, topic string, partition int32) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, whyTimeout)
+	defer cancel()
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{askStorage(partition)}}}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return "", cmp.Or(err, errNoAnswer)
+	}
+	p := &resp.Topics[0].Partitions[0]
+	if why, found := tagValue(&p.UnknownTags, tagMirrored); found {
+		return cmp.Or(string(why), "the topic is mirrored from another cluster; see raftsman mirror status"), nil
+	}
+	return "", Code(p.ErrorCode, nil)
+}
 
 func markedMirrored(p kmsg.ListOffsetsResponseTopicPartition) bool {
 	return hasTag(&p.UnknownTags, tagMirrored)

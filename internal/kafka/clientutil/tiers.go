@@ -42,9 +42,25 @@ func WantsTiers(p *kmsg.ListOffsetsRequestTopicPartition) bool {
 	return hasTag(&p.UnknownTags, tagTiers)
 }
 
-func hasTag(tags *kmsg.Tags, want uint32) (found bool) {
-	tags.Each(func(tag uint32, _ []byte) { found = found || tag == want })
+func askStorage(partition int32) kmsg.ListOffsetsRequestTopicPartition {
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.Timestamp = partition, -2 // the log start
+	p.UnknownTags.Set(tagTiers, nil)
+	return p
+}
+
+func hasTag(tags *kmsg.Tags, want uint32) bool {
+	_, found := tagValue(tags, want)
 	return found
+}
+
+func tagValue(tags *kmsg.Tags, want uint32) (value []byte, found bool) {
+	tags.Each(func(tag uint32, b []byte) {
+		if tag == want {
+			value, found = b, true
+		}
+	})
+	return value, found
 }
 
 // AddTo puts t into a response.
@@ -69,10 +85,7 @@ func DescribeStorage(ctx context.Context, client *kgo.Client, topic kadm.TopicDe
 	asked := kmsg.ListOffsetsRequestTopic{Topic: topic.Topic}
 	for index, detail := range topic.Partitions {
 		if detail.Leader >= 0 {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = index, -2 // the log start
-			p.UnknownTags.Set(tagTiers, nil)
-			asked.Partitions = append(asked.Partitions, p)
+			asked.Partitions = append(asked.Partitions, askStorage(index))
 		}
 	}
 	if len(asked.Partitions) == 0 {

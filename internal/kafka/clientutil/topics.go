@@ -107,10 +107,16 @@ func TopicConfig(ctx context.Context, adm *kadm.Client, topic string) ([]kadm.Co
 }
 
 // DeleteRecords deletes the records before some offsets. After an error, some may be deleted.
-func DeleteRecords(ctx context.Context, adm *kadm.Client, before kadm.Offsets) error {
+func DeleteRecords(ctx context.Context, adm *kadm.Client, client kmsg.Requestor, before kadm.Offsets) error {
 	resp, err := adm.DeleteRecords(ctx, before)
-	if err = cmp.Or(err, resp.Error()); errors.Is(err, kerr.PolicyViolation) {
-		return Explain(err, "its cleanup.policy must include delete")
+	for _, p := range resp.Sorted() {
+		if err == nil && errors.Is(p.Err, kerr.PolicyViolation) {
+			why, unknown := WhyReadOnly(ctx, client, p.Topic, p.Partition)
+			if unknown != nil {
+				why = "it must not be mirrored, and its cleanup.policy must include delete"
+			}
+			return Explain(p.Err, cmp.Or(why, "its cleanup.policy must include delete"))
+		}
 	}
-	return err
+	return cmp.Or(err, resp.Error())
 }

@@ -9,7 +9,8 @@
 //
 // A feed copies only after it has checked the local log against the source (verify.go). It does so
 // again after any error or new connection. Its steps name the offset that they follow and the local
-// leader epoch, so those of an outdated feed are refused.
+// leader epoch, so those of an outdated feed are refused. After a switch, it first checks that the source
+// is a copy of the local log (origin.go).
 package copier
 
 import (
@@ -141,6 +142,7 @@ func (c *Copier) led(id peers.PartitionID, topic string, from cluster.TopicMirro
 		return nil
 	}
 	now := identity{mirror: p.Mirror(), epoch: offsets.Epoch, topic: topic, index: id.Index, sourceCluster: from.ClusterID, sourceTopic: from.TopicID}
+	now.generation = max(from.Generation, p.Mirror().Generation())
 	if old := c.known[id]; old != nil && old.identity == now {
 		return old
 	}
@@ -150,20 +152,25 @@ func (c *Copier) led(id peers.PartitionID, topic string, from cluster.TopicMirro
 // route starts and stops the routers. A router serves one address, one set of credentials and one rate.
 func (c *Copier) route(ctx context.Context, wg *sync.WaitGroup, all map[string]*work) {
 	for name, r := range c.routers {
-		if w := all[name]; w == nil || w.mirror.Paused || w.mirror.Rate != r.mirror.Rate ||
+		if w := all[name]; w == nil || !connects(w.mirror) || w.mirror.Rate != r.mirror.Rate ||
 			w.mirror.Credentials != r.mirror.Credentials || !slices.Equal(w.mirror.From, r.mirror.From) {
 			r.stop()
 			delete(c.routers, name)
 		}
 	}
 	for name, w := range all {
-		if c.routers[name] == nil && len(w.mirror.From) > 0 && !w.mirror.Paused {
+		if c.routers[name] == nil && connects(w.mirror) {
 			ctx, stop := context.WithCancel(ctx)
 			r := &router{copier: c, name: name, mirror: w.mirror, copied: w.copied, stop: stop, log: c.opts.Logger.With("mirror", name)}
 			c.routers[name] = r
 			wg.Go(func() { r.run(ctx) })
 		}
 	}
+}
+
+// connects reports whether a mirror may contact its source.
+func connects(m cluster.Mirror) bool {
+	return len(m.From) > 0 && !m.Paused && !m.Sealing() && !m.Dormant()
 }
 
 func (c *Copier) workOf(mirror string) *work { return (*c.current.Load())[mirror] }

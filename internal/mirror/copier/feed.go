@@ -48,6 +48,9 @@ type feed struct {
 	truncated string    // see truncation
 	servedAt  time.Time // when the feed last got a batch, or had none to get
 
+	reversed bool                 // the partition's origin is not verified yet
+	verdict  partition.MirrorStep // see checkOrigin
+
 	// The partition's state once the steps in flight are applied.
 	first, next int64
 	last        partition.MirroredBatch
@@ -72,7 +75,7 @@ func (f *feed) load() bool {
 		return false
 	}
 	f.first, f.next, f.last, f.stored = local.Offsets.Start, local.Offsets.HighWatermark, local.Last, local.SourcePosition
-	f.sourceEnd, f.servedAt, f.attempt = -1, time.Now(), f.attempt+1
+	f.sourceEnd, f.servedAt, f.attempt, f.reversed = -1, time.Now(), f.attempt+1, local.Unverified
 	return true
 }
 
@@ -114,6 +117,8 @@ func (f *feed) receive(p *kmsg.FetchResponseTopicPartition, sent time.Time, held
 	switch outOfRange := errors.Is(err, kerr.OffsetOutOfRange); {
 	case f.retired.Load():
 	case err == nil && p.HighWatermark < 0: // a gateway has not heard from the leader yet
+	case f.reversed && (err == nil || outOfRange || errors.Is(err, kerr.OffsetNotAvailable)):
+		f.storeVerdict(held)
 	case f.truncated != "" && (err == nil || outOfRange || errors.Is(err, kerr.OffsetNotAvailable)):
 		f.halt(f.truncated, held)
 	case outOfRange: // usually the log start has risen
@@ -217,7 +222,7 @@ func (f *feed) stepAt(offset, gap int64, position partition.SourcePosition, sent
 
 // store queues a step behind those in flight.
 func (f *feed) store(step partition.MirrorStep, batches []byte, held *slot) {
-	if step.From, step.After = f.next, f.last.CRC; step.Start > f.next {
+	if step.Generation, step.From, step.After = f.generation, f.next, f.last.CRC; step.Start > f.next {
 		f.last = partition.MirroredBatch{}
 	}
 	f.first, f.next, f.stored = max(f.first, step.Start), max(f.next, step.Start, step.GapEnd), f.stored.Merge(step.SourcePosition)

@@ -71,5 +71,8 @@ func TestStateFollowsProblems(t *testing.T) {
 		f(func() { local.Source = p.sourceTopic }, 0, report.Starting)
 		f(func() { p.retired.Store(true); p.retry(errOmitted) }, 0, report.Starting)
 		f(func() { m.From = nil }, 0, report.Stalled)
+		f(func() { local.Promoted, p.generation, p.sourceTopic = true, 1, "" }, 0, report.Starting)
+		f(func() { local.MirrorState = partition.MirrorState{Generation: 1, Sealed: true} }, time.Hour, report.Sealed)
+		f(func() { local.Sealed, local.Source = false, "standby" }, 0, report.Starting)
 	})
 }

@@ -40,6 +40,7 @@ type identity struct {
 	topic                      string
 	index                      int32
 	sourceCluster, sourceTopic string
+	generation                 int64 // the later of the topic's and the log's
 }
 
 // progress is what a leader knows about a mirrored partition beyond its replicated state.
@@ -98,7 +99,7 @@ func (p *progress) observe(start, end int64, epoch int32, at int64) partition.So
 // wanted reports whether the partition takes records from its source.
 func (p *progress) wanted() bool {
 	local := p.mirror.Progress()
-	return local.Source != "" && local.Source == p.sourceTopic && !local.Promoted && local.Halted == ""
+	return local.Generation == p.generation && local.Source != "" && local.Source == p.sourceTopic && !local.Promoted && local.Halted == ""
 }
 
 func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
@@ -108,7 +109,7 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 	position := p.position.Merge(local.SourcePosition)
 	r = report.Partition{
 		Topic: p.topic, Partition: p.index, Start: local.Offsets.Start, End: local.Offsets.HighWatermark,
-		Synced: position.Synced, Missed: local.Missed, OpenTransactions: local.OpenTransactions,
+		Synced: position.Synced, Missed: local.Missed, OpenTransactions: local.OpenTransactions, Generation: local.Generation,
 	}
 	if position != (partition.SourcePosition{}) {
 		r.SourceEnd = &position.SourceEnd
@@ -116,6 +117,16 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 	switch r.State, r.Reason = p.stateLocked(local, m); r.State {
 	case report.Promoted:
 		r.Start, r.End, r.OpenTransactions, r.AbortedTransactions = min(r.Start, local.PromotedAt), local.PromotedAt, 0, local.Aborted
+		for _, t := range local.AbortedList {
+			r.Aborted = append(r.Aborted, report.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.First})
+		}
+		if len(r.Aborted) > 0 {
+			r.FirstAborted = &r.Aborted[0].FirstOffset
+		}
+	case report.Halted:
+		if local.Diverged {
+			r.DivergedAt = new(local.DivergedAt)
+		}
 	case report.Copying:
 		position.SourceEnd = max(p.end, r.End)
 		r.Lag, r.LagSeconds = new(max(position.SourceEnd-max(r.End, p.start), 0)), new(0.0)
@@ -129,10 +140,16 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 
 func (p *progress) stateLocked(local partition.MirrorProgress, m cluster.Mirror) (state report.State, reason string) {
 	switch age := time.Since(p.since); {
+	case local.Generation != p.generation:
+		return report.Starting, ""
+	case local.Sealed:
+		return report.Sealed, ""
 	case local.Promoted:
 		return report.Promoted, ""
 	case local.Halted != "":
 		return report.Halted, local.Halted
+	case local.Generation > 0 && p.sourceTopic == "": // this node's metadata does not have the reversal yet
+		return report.Starting, ""
 	case local.Source != p.sourceTopic && (local.Source != "" || local.Offsets.HighWatermark > 0):
 		return report.Halted, "the local partition is not a copy of the source's topic"
 	case isObstacle(p.problem) && age >= haltAfter:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -29,6 +30,7 @@ type answer struct {
 	code   int16
 	offset int64
 	epoch  int32
+	origin []byte // see clientutil.OriginOf
 }
 
 // verify asks for the feeds' log starts, and where their last leader epochs end. These requests name
@@ -59,6 +61,8 @@ func (c *connection) verify(ctx context.Context, feeds []*feed) error {
 			f.retry(errOmitted)
 		case code != 0:
 			f.retry(sourceError(kerr.ErrorForCode(code)))
+		case f.reversed:
+			f.checkOrigin(start)
 		default:
 			f.sourceStart, f.truncated, f.stage = start.offset, f.truncation(end, gapEnd), comparing
 		}
@@ -68,6 +72,9 @@ func (c *connection) verify(ctx context.Context, feeds []*feed) error {
 
 // lastEpoch is the source's leader epoch that must reach up to the offset end.
 func (f *feed) lastEpoch() (epoch int32, end int64) {
+	if f.reversed { // a leader confirms its own epoch with a majority, so a deposed one's origin does not count
+		return f.leaderEpoch, f.next
+	}
 	if f.last.End == 0 {
 		return f.stored.SourceEpoch, f.next
 	}
@@ -113,6 +120,9 @@ func (c *connection) listOffsets(ctx context.Context, feeds []*feed, timestamp i
 		}
 		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
 		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = f.index, f.leaderEpoch, timestamp
+		if f.reversed {
+			clientutil.AskOrigin(&p)
+		}
 		t.Partitions = append(t.Partitions, p)
 	}
 	resp, err := req.RequestWith(ctx, c.broker)
@@ -122,7 +132,7 @@ func (c *connection) listOffsets(ctx context.Context, feeds []*feed, timestamp i
 	all := make(map[named]answer, len(feeds))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all[named{t.Topic, p.Partition}] = answer{p.ErrorCode, p.Offset, p.LeaderEpoch}
+			all[named{t.Topic, p.Partition}] = answer{p.ErrorCode, p.Offset, p.LeaderEpoch, clientutil.OriginOf(&p)}
 		}
 	}
 	return all, nil
@@ -148,7 +158,7 @@ func (c *connection) epochEnds(ctx context.Context, feeds []*feed, epochOf func(
 	all := make(map[named]answer, len(feeds))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all[named{t.Topic, p.Partition}] = answer{p.ErrorCode, p.EndOffset, p.LeaderEpoch}
+			all[named{t.Topic, p.Partition}] = answer{code: p.ErrorCode, offset: p.EndOffset, epoch: p.LeaderEpoch}
 		}
 	}
 	return all, nil

@@ -41,8 +41,8 @@ func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error)
 	if p.state.refill != 0 && spec.flags&notWhileRestoring != 0 {
 		return &outcome{err: ErrRefilling}, nil
 	}
-	if p.state.mirror.open() && spec.flags&notWhileMirrored != 0 {
-		return &outcome{err: ErrMirrored}, nil
+	if err := p.state.mirror.phase().refusal(); err != nil && spec.flags&notWhileMirrored != 0 {
+		return &outcome{err: err}, nil
 	}
 	p.steady.newest = max(p.steady.newest, c.time)
 	e := entry{command: c, data: data, term: l.Term}
@@ -67,6 +67,9 @@ func (p *Partition) applySegmentBytes(e entry) (*outcome, error) {
 }
 
 func (p *Partition) applyLogStart(e entry) (*outcome, error) {
+	if p.state.mirror.frozen() {
+		return &outcome{err: ErrSealed}, nil
+	}
 	p.raiseStart(e.arg[0])
 	return &outcome{}, nil
 }

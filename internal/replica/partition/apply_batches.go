@@ -37,13 +37,20 @@ func (p *Partition) applyBatches(e entry) (*outcome, error) {
 
 // isRefusal reports whether an error is a response for the producer, not a failure of the replica.
 func isRefusal(err error) bool {
-	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrRefilling) || OutOfTransaction(err)
+	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrRefilling) || OutOfTransaction(err) ||
+		errors.Is(err, ErrSealed) || errors.Is(err, ErrMirrored)
 }
 
 // applyRecords stores one batch at the next offset, unless it is a duplicate or refused. number
 // is that of its transaction, or 0.
 func (p *Partition) applyRecords(b record.Batch, number int64, start producers.Start, e entry) batchOutcome {
 	from := producers.BatchOf(b)
+	if err := p.state.refusal(from.ID); err != nil {
+		if base, duplicate, _ := p.state.producers.Check(from, start); duplicate {
+			return batchOutcome{base: base, duplicate: true}
+		}
+		return batchOutcome{base: -1, err: err}
+	}
 	transaction := Transaction{ProducerID: from.ID, Epoch: from.Epoch, Number: number}
 	if from.ID >= 0 {
 		if err := p.state.transactions.Admit(transaction); err != nil {
@@ -101,7 +108,7 @@ func (p *Partition) applySteps(e entry) (*outcome, error) {
 			if err != nil {
 				return nil, err
 			}
-			if rest = after; !p.state.foreign() {
+			if rest = after; p.state.refill == 0 {
 				one = p.applyRecords(b, s.marker.Number, producers.Start(e.arg[1]), e)
 			}
 		}
@@ -117,14 +124,14 @@ func (p *Partition) applySteps(e entry) (*outcome, error) {
 }
 
 // applyMarker finishes a transaction, and stores its marker unless that is a repeat or the
-// partition is being restored or mirrored.
+// partition is being restored or mirrored. A sealed one stores only the markers of its open transactions.
 func (p *Partition) applyMarker(m Marker, e entry) batchOutcome {
 	restoring := p.state.foreign()
 	if restoring && m.Number == 0 {
 		return batchOutcome{base: -1}
 	}
 	marker, store, err := p.state.transactions.Finish(m, e.time)
-	if !store || restoring {
+	if !store || restoring || p.state.refusal(m.ProducerID) != nil {
 		return batchOutcome{base: -1, err: err}
 	}
 	out := batchOutcome{base: p.next, ended: Aborted}

@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -10,6 +11,11 @@ import (
 // MirrorState is the replicated progress of a mirrored partition. The partition's next offset is
 // the one to fetch.
 type MirrorState struct {
+	// Generation and the phase within it only rise. A new generation keeps only Earlier.
+	Generation int64  `json:"generation,omitempty"`
+	Sealed     bool   `json:"sealed,omitempty"` // and not yet mirrored or promoted
+	Earlier    Origin `json:"earlier,omitzero"` // of the last generation that copied
+
 	Source string        `json:"source"`        // the source's topic id
 	Last   MirroredBatch `json:"last,omitzero"` // zero if the log has been empty since the start or a skip
 	SourcePosition
@@ -17,13 +23,28 @@ type MirrorState struct {
 	Missed int64 `json:"missed,omitempty"`
 	// Halted says why copying has stopped for good.
 	Halted string `json:"halted,omitempty"`
+	// Unverified says that the log had records when mirroring began, and that the source is not known to continue them.
+	Unverified bool `json:"unverified,omitempty"`
+	// Diverged says that it does not. DivergedAt is then the first offset that only this log may have.
+	Diverged   bool  `json:"diverged,omitempty"`
+	DivergedAt int64 `json:"diverged_at,omitempty"`
 
 	Promoted   bool  `json:"promoted,omitempty"`
 	PromotedAt int64 `json:"promoted_at,omitempty"` // the first offset that is not the source's
 	Aborted    int   `json:"aborted,omitempty"`     // transactions that the promotion aborted
+	// AbortedList has the earliest of them, and PromotedTime is in Unix ms. Older programs drop both, so they
+	// may only be reported.
+	AbortedList  []AbortedTransaction `json:"aborted_list,omitempty"`
+	PromotedTime int64                `json:"promoted_time,omitempty"`
 }
 
-func (s *MirrorState) open() bool { return s != nil && !s.Promoted }
+// An AbortedTransaction was open at a promotion.
+type AbortedTransaction struct {
+	ProducerID int64 `json:"producer"`
+	First      int64 `json:"first"`
+}
+
+const maxAbortedList = 10
 
 // MirroredBatch identifies a batch as the source stores it.
 type MirroredBatch struct {
@@ -54,11 +75,13 @@ func (s SourcePosition) Merge(o SourcePosition) SourcePosition {
 	return SourcePosition{max(s.SourceEnd, o.SourceEnd), max(s.SourceEpoch, o.SourceEpoch), max(s.CaughtUp, o.CaughtUp), s.Synced || o.Synced}
 }
 
-// A MirrorStep is the payload of a kindMirror command. It begins mirroring, ends it, or is the result
+// A MirrorStep is the payload of a kindMirror command. It leads to another MirrorPhase, or is the result
 // of a fetch.
 type MirrorStep struct {
-	Begin   string `json:"begin,omitempty"` // the source's topic id
-	Promote bool   `json:"promote,omitempty"`
+	Generation int64  `json:"generation,omitempty"`
+	Seal       bool   `json:"seal,omitempty"`
+	Begin      string `json:"begin,omitempty"` // the source's topic id
+	Promote    bool   `json:"promote,omitempty"`
 
 	// From must be the partition's next offset, so that a lost entry cannot leave a hole.
 	From int64 `json:"from,omitempty"`
@@ -69,6 +92,9 @@ type MirrorStep struct {
 	// GapEnd says that the source has no batch from From up to this offset.
 	GapEnd int64  `json:"gap_end,omitempty"`
 	Halt   string `json:"halt,omitempty"`
+	// Verified or DivergedAt, which comes with Halt, is the first step of an unverified partition.
+	Verified   bool   `json:"verified,omitempty"`
+	DivergedAt *int64 `json:"diverged_at,omitempty"`
 	SourcePosition
 }
 
@@ -85,17 +111,17 @@ func (p *Partition) applyMirror(e entry) (*outcome, error) {
 	switch term := uint64(e.arg[0]); {
 	case term != 0 && term != e.term:
 		return &outcome{err: ErrOtherTerm}, nil
-	case step.Begin != "" && p.state.mirror == nil && p.next == 0:
-		next.Source = step.Begin
-	case step.Promote && p.state.mirror == nil: // any open transaction is local
-		next.Promoted = true
-	case step.Begin != "" || !p.state.mirror.open():
+	case p.state.mirror.precedes(&step) && (p.next == 0 || !step.needsEmptyLog()):
+		err = p.applyPhase(&next, step, e)
+	case step.phase() != 0 || !p.state.mirror.open() || step.Generation != next.Generation,
+		step.From != p.next || step.After != next.Last.CRC || next.Halted != "",
+		next.Unverified != (step.Verified || step.DivergedAt != nil):
 		return &outcome{err: ErrMirrorStale}, nil
-	case step.Promote:
-		next.Promoted, next.PromotedAt = true, p.next
-		next.Aborted, err = p.abortOpen(e)
-	case step.From != p.next || step.After != next.Last.CRC || next.Halted != "":
-		return &outcome{err: ErrMirrorStale}, nil
+	case step.DivergedAt != nil:
+		next.Halted, next.Diverged, next.DivergedAt = step.Halt, true, *step.DivergedAt
+		p.forgetProducers() // a retry must not be acknowledged for records that the source lacks
+	case step.Verified:
+		next.Unverified, next.SourcePosition = false, step.SourcePosition
 	default:
 		err = p.applyFetched(&next, step, e)
 	}
@@ -103,6 +129,54 @@ func (p *Partition) applyMirror(e entry) (*outcome, error) {
 	out := new(outcome)
 	out.batches = out.room[:]
 	return out, err
+}
+
+// applyPhase moves to a later phase, and does the work of a promotion that is skipped on the way.
+func (p *Partition) applyPhase(s *MirrorState, step MirrorStep, e entry) error {
+	if p.state.mirror.open() {
+		if err := p.endMirroring(s, e); err != nil {
+			return err
+		}
+	}
+	if step.Generation > s.Generation {
+		*s = MirrorState{Generation: step.Generation, Earlier: s.origin()}
+	}
+	switch s.Sealed = step.Seal; {
+	case step.Begin != "":
+		if s.Source, s.Unverified = step.Begin, p.next > 0; s.Unverified {
+			p.state.shares.KeepStarts() // the source got no more than those
+		}
+	case step.Promote && !s.Promoted: // any producer and open transaction is local
+		if s.Promoted = true; p.state.mirror != nil {
+			s.PromotedAt = p.next
+		}
+	}
+	return nil
+}
+
+// endMirroring aborts the source's open transactions, and forgets the producers from before a switch.
+func (p *Partition) endMirroring(s *MirrorState, e entry) (err error) {
+	s.Promoted, s.PromotedAt, s.PromotedTime = true, p.next, e.time
+	open := p.state.transactions.ListOpen()
+	for _, t := range open[:min(len(open), maxAbortedList)] {
+		s.AbortedList = append(s.AbortedList, AbortedTransaction{t.ProducerID, t.First})
+	}
+	p.forgetProducers()
+	s.Aborted, err = p.abortOpen(e)
+	return err
+}
+
+func (p *Partition) forgetProducers() {
+	p.state.producers.Expire(math.MaxInt64, func(int64) bool { return false })
+}
+
+// refusal returns why a producer's new records are refused, or nil. A seal lets open transactions continue.
+func (s *state) refusal(producer int64) error {
+	phase := s.mirror.phase()
+	if phase == Sealed && s.transactions.IsOpen(producer) {
+		return nil
+	}
+	return phase.refusal()
 }
 
 // applyFetched stores the entry's batches at their own offsets, and follows the source's log start. Their

@@ -11,7 +11,7 @@ var ErrPolicy = errors.New("can not be deleted due to the configured policy")
 // DeleteRecords raises the log start to offset, or to the high watermark for -1,
 // and returns the log start once that is committed and applied here. The log
 // start never goes back: an offset below it changes nothing. Errors:
-// ErrNotLeader, ErrOutOfRange above the high watermark, ErrPolicy, ErrMirrored, ErrStorage.
+// ErrNotLeader, ErrOutOfRange above the high watermark, ErrPolicy, ErrMirrored, ErrSealed, ErrStorage.
 func (p *Partition) DeleteRecords(offset int64) (logStart int64, err error) {
 	p.mu.Lock()
 	o, leading, s := p.offsets, p.leading, p.currentSettings()
@@ -19,11 +19,11 @@ func (p *Partition) DeleteRecords(offset int64) (logStart int64, err error) {
 	if offset == -1 {
 		offset = o.HighWatermark
 	}
-	switch {
+	switch refusal := p.Mirror().Refusal(); {
 	case !leading:
 		return -1, ErrNotLeader
-	case p.Mirror().Active():
-		return -1, ErrMirrored
+	case refusal != nil:
+		return -1, refusal
 	case s.CleanupCompact && !s.CleanupDelete:
 		return -1, fmt.Errorf("records of partition %s-%d %w", p.cfg.Topic, p.cfg.Index, ErrPolicy)
 	case offset < 0 || offset > o.HighWatermark:

@@ -56,7 +56,7 @@ func (p *Partition) checkState() error {
 		return fmt.Errorf("the epochs %v do not fit epoch %d at offset %d", s.epochs, s.epoch, p.next)
 	case s.transactions.LastStable(0, -1) >= p.next || s.transactions.Aborted().Last() >= p.next:
 		return fmt.Errorf("a transaction lies beyond the log, whose next offset is %d", p.next)
-	case s.refill != 0 && s.mirror.open():
+	case s.refill != 0 && s.mirror.phase().refusal() != nil:
 		return errors.New("it is both restored and mirrored")
 	case s.mirror != nil && max(s.mirror.Last.End, s.mirror.PromotedAt) > p.next:
 		return fmt.Errorf("the mirror %+v is beyond the next offset %d", *s.mirror, p.next)

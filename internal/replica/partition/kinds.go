@@ -42,7 +42,7 @@ type kindSpec struct {
 // The flags of a kindSpec.
 const (
 	notWhileRestoring = 1 << iota // refused during a restore from a backup
-	notWhileMirrored              // refused until the partition is promoted
+	notWhileMirrored              // refused while the partition is sealed or mirrored
 	soloOnly                      // concerns the whole raft group, so a Shard has its own entry for it
 	hasSteps                      // steps follow the arguments
 	hasPayload                    // bytes for the apply function follow the arguments
@@ -52,20 +52,20 @@ const (
 // code that chooses the kind calls allows. Package admin checks the level for restores, and package
 // kafka for transactions. kindResumedBatches only follows a kind of its level or above.
 var kinds = append([]kindSpec{
-	kindBatches:        {"batches", 0, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
+	kindBatches:        {"batches", 0, 0, notWhileRestoring, (*Partition).applyBatches},
 	kindEpochStart:     {"epoch start", 0, 1, soloOnly, (*Partition).applyEpochStart},
 	kindLogStart:       {"log start", 0, 1, notWhileRestoring, (*Partition).applyLogStart},
 	kindReached:        {"reached", 0, 2, soloOnly, (*Partition).applyReached},
 	kindExpire:         {"expire", 0, 1, 0, (*Partition).applyExpire},
 	kindSegmentBytes:   {"segment bytes", 0, 1, 0, (*Partition).applySegmentBytes},
-	kindTermBatches:    {"term batches", 0, 1, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
+	kindTermBatches:    {"term batches", 0, 1, notWhileRestoring, (*Partition).applyBatches},
 	kindRoll:           {"roll", 0, 1, 0, (*Partition).applyRoll},
 	kindCompact:        {"compact", 0, 2, notWhileRestoring, (*Partition).applyCompact},
 	kindRefillBegin:    {"refill begin", featurelevel.Refill, 2, notWhileMirrored, (*Partition).applyRefillBegin},
 	kindRefill:         {"refill", featurelevel.Refill, 1, 0, (*Partition).applyRefill},
 	kindRefillEnd:      {"refill end", featurelevel.Refill, 2, 0, (*Partition).applyRefillEnd},
-	kindOrderedBatches: {"ordered batches", featurelevel.Integrity, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
-	kindResumedBatches: {"resumed batches", featurelevel.Integrity, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
+	kindOrderedBatches: {"ordered batches", featurelevel.Integrity, 0, notWhileRestoring, (*Partition).applyBatches},
+	kindResumedBatches: {"resumed batches", featurelevel.Integrity, 0, notWhileRestoring, (*Partition).applyBatches},
 	kindGracedCompact:  {"compact with grace", featurelevel.Integrity, 2, notWhileRestoring, (*Partition).applyCompact},
 	kindCompacted:      {"compacted", featurelevel.Integrity, 2, 0, (*Partition).applyCompacted},
 	kindTransactions:   {"transactions", featurelevel.Transactions, 2, hasSteps, (*Partition).applySteps},

@@ -111,7 +111,7 @@ func TestLeaderMirrors(t *testing.T) {
 		return resultOf(func(done func(error)) { m.Store(epoch, step, batches, done) })
 	}
 	settings := l.p.currentSettings()
-	settings.Mirror, settings.LogAppendTime = MirrorSettings{Mirrored, "source"}, true
+	settings.Mirror, settings.LogAppendTime = MirrorSettings{Phase: Mirrored, Source: "source"}, true
 	l.p.SetSettings(settings)
 	l.is(l.p.Restorer().Begin(7, 0), ErrMirrored)
 	m.Settle()

@@ -121,7 +121,7 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if step, ok := p.Mirror().transition(); ok {
 		due = append(due, p.Mirror().command(0, step))
 	}
-	if p.state.mirror.open() { // the log start is the source's
+	if p.Mirror().Active() { // the log start is sealed, or the source's
 		s.CleanupDelete = false
 	}
 	before := p.producerCutoff(reached)

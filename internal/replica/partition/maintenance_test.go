@@ -47,8 +47,8 @@ func TestMaintenanceFollowsTheSettings(t *testing.T) {
 	f(keepNothing, true)
 	f(Settings{SegmentBytes: 2000}, false)
 	f(Settings{SegmentBytes: 3000}, false, "segment bytes[3000]")
-	f(Settings{Mirror: MirrorSettings{Promoting, "s"}}, false, `mirror {"begin":"s"}[0]`)
-	f(Settings{Mirror: MirrorSettings{Promoted, "s"}}, false, `mirror {"promote":true}[0]`)
+	f(Settings{Mirror: MirrorSettings{Phase: Promoting, Source: "s"}}, false, `mirror {"begin":"s"}[0]`)
+	f(Settings{Mirror: MirrorSettings{Phase: Promoted, Source: "s"}}, false, `mirror {"promote":true}[0]`)
 	f(Settings{Mirror: MirrorSettings{Phase: Mirrored}}, false)
 	f(Settings{Mirror: MirrorSettings{Source: "s"}}, false)
 	r.is(errors.Join(r.write(txn(1, 0, 0), "a", "v"), r.write(txn(1, 0, 0), "b", "v")), nil)
@@ -74,7 +74,7 @@ func TestMaintenanceFollowsTheSettings(t *testing.T) {
 	f(lazy, true)
 	f(keepNothing, true)
 	r.p.cfg.Level = nil
-	f(Settings{Mirror: MirrorSettings{Promoted, "s"}}, false)
+	f(Settings{Mirror: MirrorSettings{Phase: Promoted, Source: "s"}}, false)
 }
 
 func TestMaintenanceForgetsWhatHasEnded(t *testing.T) {

@@ -42,7 +42,7 @@ type Manifest struct {
 	Seal *Seal `json:"seal,omitempty"`
 	// Tiers is nil if nothing is in tiered storage, and the log starts at Log.Start.
 	Tiers *remote.State `json:"tiers,omitempty"`
-	// Mirror is nil unless the partition is or was a copy of another cluster's.
+	// Mirror is nil unless the partition is or was a copy of another cluster's, or sealed for a switch.
 	Mirror *MirrorState `json:"mirror,omitempty"`
 	// Shares is the delivery state of share groups.
 	Shares share.State `json:"shares,omitzero"`
@@ -50,16 +50,19 @@ type Manifest struct {
 
 const (
 	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
-	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors and 9 share groups. See Manifest.versioned.
-	manifestVersion = 9
+	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors, 9 share groups and 10 switches.
+	// See Manifest.versioned.
+	manifestVersion = 10
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case !m.Shares.IsZero():
+	case m.Mirror.generation() > 0:
 		m.Version = manifestVersion
+	case !m.Shares.IsZero():
+		m.Version = 9
 	case m.Mirror != nil:
 		m.Version = 8
 	case m.Tiers != nil:

@@ -29,9 +29,10 @@ func TestManifestVersions(t *testing.T) {
 	f(`"tiers":{}`, 7)
 	f(`"mirror":{}`, 8)
 	f(`"shares":{"groups":[{"name":"a","start":-1},{"name":"b"}]}`, 9)
+	f(`"mirror":{"generation":1},"shares":{"groups":[{"name":"a"}]}`, 10)
 
 	f(`"version":0`, invalid)
-	f(`"version":10`, invalid)
+	f(`"version":11`, invalid)
 	f(`"segment_bytes":0`, invalid)
 	f(`"log":{"start":-1}`, invalid)
 	f(`"log":{"start":1},"tiers":{}`, invalid)

@@ -13,32 +13,20 @@ import (
 var (
 	ErrMirrored  = errors.New("the topic is mirrored from another cluster, and is read-only until raftsman mirror promote")
 	ErrPromoting = errors.New("the mirrored topic is being promoted; try again")
+	ErrSealed    = errors.New("the topic is sealed for a switch to another cluster: restart the client there once raftsman mirror switch has finished")
+	ErrSealing   = errors.New("the topic is being sealed for a switch to another cluster; try again")
 	// ErrMirrorStale refuses a MirrorStep that does not follow the partition's state.
 	ErrMirrorStale = errors.New("the mirrored partition has changed")
 )
-
-// MirrorPhase is the cluster's decision about a mirrored topic. It is 0 for other topics.
-type MirrorPhase uint8
-
-// The values of MirrorPhase.
-const (
-	Mirrored MirrorPhase = iota + 1
-	Promoting
-	Promoted
-)
-
-// MirrorSettings say whether a topic is mirrored. They may be outdated, so they never close a partition
-// that was promoted or has records of its own.
-type MirrorSettings struct {
-	Phase  MirrorPhase
-	Source string // the source's topic id
-}
 
 // A Mirror stores the batches of another cluster's partition, through the leader.
 type Mirror struct{ p *Partition }
 
 // Mirror returns the means to fill the partition from another cluster.
 func (p *Partition) Mirror() Mirror { return Mirror{p} }
+
+// Partition returns the local partition.
+func (m Mirror) Partition() *Partition { return m.p }
 
 // MirrorProgress is a consistent picture of a mirrored partition.
 type MirrorProgress struct {
@@ -57,51 +45,6 @@ func (m Mirror) Progress() MirrorProgress {
 		now.MirrorState = *s
 	}
 	return now
-}
-
-// Active reports whether the partition refuses producers because it is mirrored.
-func (m Mirror) Active() bool {
-	return m.p.mirror.Load().open() || m.begins(m.p.currentSettings().Mirror)
-}
-
-// begins reports whether the entry that begins mirroring is still to be applied.
-func (m Mirror) begins(s MirrorSettings) bool {
-	if s.Phase != Mirrored && s.Phase != Promoting || s.Source == "" {
-		return false
-	}
-	now := m.Progress()
-	return now.MirrorState == MirrorState{} && now.Offsets.HighWatermark == 0
-}
-
-// admit refuses a client's write. Apply drops a marker of a local transaction, but only once mirroring
-// has begun.
-func (m Mirror) admit(w *Write, s MirrorSettings) error {
-	switch begins := m.begins(s); {
-	case !begins && (w.Marker != nil || !m.p.mirror.Load().open()):
-		return nil
-	case !m.Progress().Leading: // the log may hold a promotion that is not applied here
-		return ErrNotLeader
-	case w.Marker != nil || s.Phase >= Promoting:
-		return ErrPromoting
-	}
-	return ErrMirrored
-}
-
-// transition returns the step that begins or ends mirroring, if the settings ask for one.
-func (m Mirror) transition() (step MirrorStep, due bool) {
-	s := m.p.currentSettings().Mirror
-	if s.Phase == Promoted {
-		return MirrorStep{Promote: true}, !m.Progress().Promoted && m.p.cfg.allows(kindMirror)
-	}
-	return MirrorStep{Begin: s.Source}, m.begins(s) && m.p.cfg.allows(kindMirror)
-}
-
-// Settle begins or ends mirroring as the settings say, sooner than the next round of maintenance would.
-// It does not wait, and ignores a failure.
-func (m Mirror) Settle() {
-	if step, due := m.transition(); due {
-		m.Store(0, step, nil, func(error) {})
-	}
 }
 
 func (m Mirror) command(term int32, step MirrorStep) []byte {

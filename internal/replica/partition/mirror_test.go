@@ -99,7 +99,7 @@ func TestMirrorSuspendsRetention(t *testing.T) {
 func TestPromotionForgetsForeignProducers(t *testing.T) {
 	r := newMirroring(t)
 	r.want(nil, MirrorStep{}, foreign(0, 1, true))
-	if err := r.try(r.p.command(kindBatches), batchOf(t, 1)); !errors.Is(err, ErrMirrored) || r.write(txn(7, 0, 1), "k", "early") == nil {
+	if err := r.apply(command{kind: kindBatches}, batchOf(t, 1)).batches[0].err; !errors.Is(err, ErrMirrored) || r.write(txn(7, 0, 1), "k", "early") == nil {
 		t.Errorf("a write was accepted before the promotion: %v", err)
 	}
 	r.end(txn(7, 0, 1), true)
@@ -121,7 +121,7 @@ func TestOutdatedSettingsCloseNoPartition(t *testing.T) {
 	promoted, written, fresh := newMirroring(t), mirroring{newTransactor(t)}, mirroring{newTransactor(t)}
 	promoted.want(nil, MirrorStep{Promote: true})
 	written.apply(command{kind: kindBatches}, batchOf(t, 1))
-	settings := MirrorSettings{Mirrored, "source"}
+	settings := MirrorSettings{Phase: Mirrored, Source: "source"}
 	for _, r := range []mirroring{promoted, written} {
 		r.want(ErrMirrorStale, MirrorStep{Begin: "source"})
 		if err := r.p.Mirror().admit(&Write{}, settings); err != nil {

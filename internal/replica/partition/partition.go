@@ -149,7 +149,7 @@ func (p *Partition) publish() {
 	}
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
-	p.mirror.Store(p.state.mirror)
+	thawed := p.mirror.Swap(p.state.mirror).frozen() && !p.state.mirror.frozen()
 	p.countProducersLocked()
 	p.publishSharesLocked(p.state.shares)
 	t := &p.state.transactions
@@ -160,7 +160,7 @@ func (p *Partition) publish() {
 	p.tiers, p.firstStored = p.state.tiers, p.log.Start()
 	start := p.tiers.Start
 	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch, Downloads: p.offsets.Downloads}
-	wake := now != p.offsets
+	wake := now != p.offsets || thawed
 	p.offsets = now
 	p.leadingLocked()
 	if wake {

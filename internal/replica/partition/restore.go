@@ -54,8 +54,8 @@ func (r Restorer) Begin(token, offset int64) error {
 	if err := checkOffset(offset); err != nil {
 		return err
 	}
-	if r.p.Mirror().Active() {
-		return ErrMirrored
+	if err := r.p.Mirror().Refusal(); err != nil {
+		return err
 	}
 	return r.propose(nil, kindRefillBegin, token, offset)
 }

@@ -36,5 +36,6 @@ func (p *Partition) deletionSettings() Settings {
 	if stalled && !s.Internal {
 		s.RetentionTime, s.RetentionBytes, s.MinCompactionLag, s.Remote.Discard = -1, -1, math.MaxInt64, false
 	}
+	s.Remote.Discard = s.Remote.Discard && !p.Mirror().Frozen()
 	return s
 }

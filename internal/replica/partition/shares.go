@@ -58,7 +58,10 @@ func (s Shares) admit(c share.Change, encoded []byte) error {
 	if _, _, err := share.DecodeChange(encoded); err != nil || len(encoded) > maxEntryBytes || !utf8.ValidString(c.Group) {
 		return fmt.Errorf("%w: the share group's name or offset is invalid", ErrInvalidRecord)
 	}
-	state, _, _ := s.State()
+	state, _, leading := s.State()
+	if err := s.p.mirror.Load().shareRefusal(c.Op); err != nil && leading {
+		return err
+	}
 	switch g, used := state.Group(c.Group), s.p.group.shareBytes.Load(); {
 	case g == nil && c.Op != share.Update && c.Op != share.Delete:
 		if used >= noNewShareGroups {
@@ -67,6 +70,18 @@ func (s Shares) admit(c share.Change, encoded []byte) error {
 		return s.p.cfg.Shares.Admit((&share.Group{Name: c.Group}).Size(), budget.Creation)
 	case g != nil && used >= noShareGrowth && len(g.With(c.Start, c.Ranges).Ranges) > len(g.Ranges)+2:
 		return errShareState
+	}
+	return nil
+}
+
+// shareRefusal keeps the start offsets final during a switch. Members handle a refused acknowledgement
+// like an expired lock. Coordinators' commands pass from the reversal on, because they bring the source's offsets.
+func (s *MirrorState) shareRefusal(op share.Op) error {
+	switch {
+	case op == share.Update && s.frozen():
+		return fmt.Errorf("%w: %s", share.ErrNotHeld, ErrSealed.Error())
+	case s.phase() == Sealed:
+		return ErrSealed
 	}
 	return nil
 }
@@ -120,7 +135,10 @@ func (p *Partition) applyShares(e entry) (*outcome, error) {
 		if err != nil {
 			return nil, err
 		}
-		out.batches, rest = append(out.batches, batchOutcome{err: p.state.shares.Apply(c, p.state.tiers.Start, e.time)}), after
+		if err = p.state.mirror.shareRefusal(c.Op); err == nil {
+			err = p.state.shares.Apply(c, p.state.tiers.Start, e.time)
+		}
+		out.batches, rest = append(out.batches, batchOutcome{err: err}), after
 	}
 	return out, nil
 }

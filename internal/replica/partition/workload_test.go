@@ -222,8 +222,12 @@ func (w *workload) mirrorStep(p *Partition) (c command, data []byte) {
 	switch n := w.rnd.IntN(24); {
 	case n < 3:
 		s = MirrorStep{Promote: true}
-	case n == 3 || p.state.mirror == nil:
+	case n == 3 || p.state.mirror == nil || p.state.mirror.Sealed:
 		s = MirrorStep{Begin: "source"}
+	case n > 20 && p.state.mirror.Promoted:
+		s = MirrorStep{Seal: true, Generation: 1}
+	case n > 5 && p.state.mirror.Unverified:
+		s.Verified = true
 	case n == 4:
 		s.Halt = "diverged"
 	case n < 8:
@@ -234,6 +238,7 @@ func (w *workload) mirrorStep(p *Partition) (c command, data []byte) {
 		s.Start = oneOf(w.rnd, 0, 0, w.offset(p), p.next+5)
 		data = w.foreignBatches(max(p.next, w.near(s.Start)))
 	}
+	s.Generation += p.state.mirror.generation()
 	c = args(w.near(int64(w.term)))
 	c.payload, _ = json.Marshal(s)
 	return c, data

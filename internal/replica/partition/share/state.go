@@ -171,6 +171,13 @@ func (s *State) Trim(logStart int64) {
 	}
 }
 
+// KeepStarts forgets the groups' ranges: acknowledgements, delivery counts and waiting dead letters.
+func (s *State) KeepStarts() {
+	for _, g := range s.Groups {
+		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: g.Start})
+	}
+}
+
 // Expirable reports whether Expire would forget a deleted group at the time now, in Unix ms.
 func (s State) Expirable(now int64) bool {
 	return len(s.Deleted) > 0 && now-s.Deleted[0].Time > DeletedLife.Milliseconds()
