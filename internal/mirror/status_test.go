@@ -3,6 +3,7 @@ package mirror
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -170,7 +171,7 @@ func TestReportsOfTwoLeaders(t *testing.T) {
 	ascending := []report.Partition{{State: report.Halted, End: 4}, copying(5, 0), {State: report.Halted, End: 5}, copying(6, 0), {State: report.Promoted, End: 3}}
 	for i, a := range ascending {
 		for j, b := range ascending {
-			if got := mergeProgress(viewWith(1), "m", []progress{{"L": {a}}, {"L": {b}}})["a"][0]; got != ascending[max(i, j)] {
+			if got := mergeProgress(viewWith(1), "m", []progress{{"L": {a}}, {"L": {b}}})["a"][0]; !reflect.DeepEqual(got, ascending[max(i, j)]) {
 				t.Errorf("reports %d and %d give %+v", i, j, got)
 			}
 		}
