@@ -67,6 +67,7 @@ type partWriter struct {
 	part   Part
 	next   int64            // everything before it is copied or in a gap
 	copied int64            // the offset after the last batch in part.Objects or buf; 0 if there is none
+	epoch  int32            // the leader epoch of that batch
 	buf    []byte           // batches of the next object
 	stored map[string]int64 // objects in the place: name to length
 	// skipped says that offsets were left out because of an answer about the topic's name, not its id.
@@ -92,6 +93,7 @@ func (w *partWriter) goOn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	listed := len(objects)
 	if objects, err = w.interrupted(ctx, objects); err != nil {
 		return err
 	}
@@ -100,6 +102,9 @@ func (w *partWriter) goOn(ctx context.Context) error {
 	}
 	last := objects[len(objects)-1]
 	same, start, err := w.src.holds(ctx, w.topic.Name, w.topic.ID, w.part.Partition, last, true)
+	if same {
+		same, err = w.oneHistory(ctx, objects[max(listed-1, 0):])
+	}
 	if err != nil {
 		return err
 	}
@@ -111,7 +116,7 @@ func (w *partWriter) goOn(ctx context.Context) error {
 	}
 	w.part.Objects = slices.DeleteFunc(objects, func(o Object) bool { return o.Next <= w.part.Start })
 	w.opts.done.offsetsDone.Add(last.Next - w.next)
-	w.next, w.copied = last.Next, last.Next
+	w.next, w.copied, w.epoch = last.Next, last.Next, last.Last.Epoch
 	w.opts.report()
 	return nil
 }
@@ -305,6 +310,11 @@ func (w *partWriter) take(ctx context.Context, data []byte) error {
 		if err != nil {
 			return err
 		}
+		if len(rest) == len(data) {
+			if err := w.checkContinues(ctx, b.LeaderEpoch()); err != nil {
+				return err
+			}
+		}
 		rest = behind
 		if b.LastOffset() < w.next {
 			continue
@@ -329,7 +339,7 @@ func (w *partWriter) take(ctx context.Context, data []byte) error {
 		}
 		w.buf = append(w.buf, b...)
 		w.next = b.LastOffset() + 1
-		w.copied = w.next
+		w.copied, w.epoch = w.next, b.LeaderEpoch()
 		if w.part.Compacted && len(w.buf) > w.opts.ObjectBytes/2 && b.CRC()%8 == 0 {
 			// Where compaction has changed something before it, objects soon end at the
 			// same batches again, and need not be written again.

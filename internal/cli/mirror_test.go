@@ -22,6 +22,7 @@ var mirrorCases = []commandCase{
 	{path: "mirror update", json: "old --rate 10MiB -o json", fails: "old"},
 	{path: "mirror pause", json: "old -o json", fails: "none"},
 	{path: "mirror resume", json: "old -o json", fails: "a/b"},
+	{path: "mirror recopy", json: "old --discard -o json", fails: "old"},
 	{path: "mirror promote", json: "old --force -o json", fails: "old --topics="},
 	{path: "mirror delete", json: "old -o json", fails: "old"},
 }
@@ -97,9 +98,12 @@ func TestCommandsOfMirrors(t *testing.T) {
 	awaitStatus("", "partitions 3 paused")
 	expect(0, "mirror resume old")
 	awaitStatus("", "partitions 3 copying")
+	try(mirrorCases[5:6])
 	expect(0, "mirror status old --partitions", "payments 0 1 copying")
 	expect(exitcode.Refused, create+"admin", "choose another name")
 	expect(exitcode.Refused, "mirror delete old")
+	expect(exitcode.Refused, "mirror recopy old --topic orders --partition 0 --discard", "orders/0 refused: it has not halted")
+	expect(exitcode.Usage, "mirror recopy old --partition 0 --discard", "needs a topic")
 	expect(exitcode.Refused, "mirror promote old --topics typo", "matches no topic")
 	expect(exitcode.Unfinished, "mirror promote old --topics orders --timeout 1ms", "the promotion continues")
 	expect(0, "mirror promote old --topics orders --timeout 3m", "producers may now be restarted", "waiting: ", "1 topic promoted, 2 partitions writable")
@@ -110,7 +114,7 @@ func TestCommandsOfMirrors(t *testing.T) {
 	expect(0, "debug bundle --file {out}/bundle.tar.gz", "cluster/mirrors.json")
 	expect(0, "mirror promote old --force --timeout 3m", "last known lag 1", "aborted transactions 0", "3 partitions writable")
 	expect(0, "produce payments")
-	try(mirrorCases[5:])
+	try(mirrorCases[6:])
 	expect(exitcode.Unfinished, "mirror status --http {dead}")
 
 	// In the other direction, the secured cluster hides topics from a user who may not describe them.

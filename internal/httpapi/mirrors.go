@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/recopy"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/switchover"
 )
@@ -19,6 +20,7 @@ type Mirrors interface {
 	Promote(ctx context.Context, name string, p cluster.Promotion) error
 	Delete(ctx context.Context, name string) error
 	Switch(ctx context.Context, name string, req switchover.Request) (switchover.Site, error)
+	Recopy(ctx context.Context, name string, req recopy.Request) (recopy.Response, error)
 	List(ctx context.Context) ([]report.Mirror, error)
 	Status(ctx context.Context, name string, partitions bool) (report.Mirror, error)
 }
@@ -112,6 +114,9 @@ func mirrors(mux routes, opts Options) {
 	}))
 	route("POST /mirrors/{name}/switch", http.StatusOK, withBody(func(ctx context.Context, name string, req switchover.Request) (any, error) {
 		return m.Switch(ctx, name, req)
+	}))
+	route("POST /mirrors/{name}/recopy", http.StatusOK, withBody(func(ctx context.Context, name string, req recopy.Request) (any, error) {
+		return m.Recopy(ctx, name, req)
 	}))
 	for verb, change := range map[string]func(context.Context, string) error{"pause": m.Pause, "resume": m.Resume, "delete": m.Delete} {
 		route("POST /mirrors/{name}/"+verb, http.StatusOK, func(r *http.Request, name string) (any, error) {

@@ -77,6 +77,7 @@ var rules = map[string]rule{
 	"POST /mirrors/{name}/resume":   alters,
 	"POST /mirrors/{name}/promote":  alters,
 	"POST /mirrors/{name}/switch":   alters,
+	"POST /mirrors/{name}/recopy":   alters,
 	"POST /mirrors/{name}/delete":   alters,
 
 	"GET /cluster/view":              super,

@@ -5,7 +5,7 @@
 //	follower   the controller's rounds for one mirror           follower.go, topics.go, promotion.go
 //	planner    the local topics that the source's ones call for plan.go
 //
-// switch.go and seal.go have one cluster's part of a switch; see package switchover.
+// switch.go and seal.go have one cluster's part of a switch; see package switchover. recopy.go serves package recopy.
 //
 // A promotion takes these steps. Each is in etcd before the next begins, so any controller can continue.
 //
@@ -75,6 +75,7 @@ func New(opts Options) *Service {
 	s := &Service{opts: opts}
 	opts.Net.Handle(peers.KindMirrorProgress, handler(s.localProgress))
 	opts.Net.Handle(peers.KindMirrorRequest, handler(s.respond))
+	opts.Net.Handle(peers.KindMirrorRecopy, handler(s.localRecopy))
 	return s
 }
 

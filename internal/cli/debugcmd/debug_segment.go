@@ -101,7 +101,7 @@ func (f segmentFile) line() string {
 	if f.Batches > 0 {
 		s += fmt.Sprintf("; offsets %d to %d", f.Base, f.LastOffset)
 	}
-	if f.Generation > 0 {
+	if (seglog.SegmentInfo{Generation: f.Generation}).Rewritten() {
 		s += fmt.Sprintf("; compacted, generation %d", f.Generation)
 	}
 	s += fmt.Sprintf("; %s, %s; %d bytes, crc32c %s; index: %s", output.Plural(f.Batches, "batch", "batches"), output.Plural(f.Records, "record", "records"), f.Size, f.CRC, f.Index)

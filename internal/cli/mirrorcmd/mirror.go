@@ -20,7 +20,7 @@ import (
 // New returns raftsman mirror.
 func New() *cobra.Command {
 	return cmdutil.Group("mirror", "Copy topics from Kafka or raftsman at the same offsets",
-		newCreate(), newStatus(), newUpdate(), newPromote(), newSwitch(),
+		newCreate(), newStatus(), newUpdate(), newPromote(), newSwitch(), newRecopy(),
 		newChange("pause", "Stop copying until resume", `The topics stay readable and read-only. The source's retention continues, so a long pause
 can miss records, and can halt compacted topics.`),
 		newChange("resume", "Continue copying, and cancel a promotion that still waits", `Continues a paused mirror, and cancels a promotion that still waits for the source.

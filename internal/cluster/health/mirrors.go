@@ -44,8 +44,8 @@ var mirrorKinds = []struct {
 }{
 	{MirrorHalted, Finding{
 		Kind: "mirror-halted", Severity: Degraded, What: "mirror $SUBJECT has halted in $PARTITIONS",
-		Do: "raftsman mirror status $SUBJECT shows the reasons; unless the source can be repaired, delete the local topic to copy it again, " +
-			"which destroys the records that the source no longer has, or keep its records and lose the source's later ones with raftsman mirror promote $SUBJECT --topics TOPIC --force",
+		Do: "raftsman mirror status $SUBJECT shows the reasons; unless the source can be repaired, save the records and copy the partitions again with raftsman mirror recopy $SUBJECT --save DIR, " +
+			"which empties them first, or keep their records and lose the source's later ones with raftsman mirror promote $SUBJECT --topics TOPIC --force",
 	}},
 	{MirrorOrphaned, Finding{
 		Kind: "mirror-orphaned", Severity: Degraded, What: "topic $SUBJECT belongs to no mirror, but is still read-only in $PARTITIONS",

@@ -43,6 +43,7 @@ const (
 	kindRevision      = byte(replication.KindUser + 36) // which revision of the metadata does the node have
 
 	KindMirrorProgress = byte(replication.KindUser + 30) // how far the partitions that a node leads are copied
+	KindMirrorRecopy   = byte(replication.KindUser + 50) // describe or empty halted partitions
 	KindMirrorOffsets  = byte(replication.KindUser + 31) // group offsets from a mirror's source, for their coordinator
 	KindMirrorRequest  = byte(replication.KindUser + 32) // an operator's question about mirrors
 )

@@ -94,7 +94,7 @@ func (f *feed) retry(err error) {
 // halt stops the partition for good.
 func (f *feed) halt(reason string, held *slot) {
 	f.router.log.Error("a mirrored partition has halted", "topic", f.topic, "partition", f.index, "reason", reason,
-		"do", "delete the local topic to copy it again, or run raftsman mirror promote --force")
+		"do", "save, empty and copy it again with raftsman mirror recopy, or run raftsman mirror promote --force")
 	f.store(partition.MirrorStep{Halt: reason}, nil, held)
 	f.retry(errors.New(reason))
 }

@@ -48,7 +48,7 @@ func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corr
 
 // compactedAway says whether another log has something else in a segment's place.
 func compactedAway(info seglog.SegmentInfo, other seglog.State) bool {
-	if info.Base >= other.Compacted.UpTo && info.Base >= other.Compacted.Done {
+	if seglog.LifeOf(info.Generation) != other.Life() || info.Base >= other.Compacted.UpTo && info.Base >= other.Compacted.Done {
 		return false
 	}
 	there, ok := other.Segment(info.Base)

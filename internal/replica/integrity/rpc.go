@@ -55,6 +55,7 @@ type verifyReply struct {
 	Values    *seglog.Values    `json:"values,omitempty"`
 	Compacted int64             `json:"compacted,omitempty"`
 
+	Life     int64          `json:"life,omitempty"`      // see partition.Storage.Life
 	LogStart *int64         `json:"log_start,omitempty"` // only of a tiered partition
 	Tiers    *remote.State  `json:"tiers,omitempty"`
 	Epochs   []remote.Epoch `json:"epochs,omitempty"` // with Tiers
@@ -181,7 +182,7 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 			reply = verifyReply{Applied: at.Applied, Start: at.Start, HighWatermark: at.HighWatermark}
 		}
 	}
-	if p.Tier().Tiered() {
+	if reply.Life = p.Storage().Life(); p.Tier().Tiered() {
 		reply.LogStart = new(p.Tier().State().Start)
 	}
 	return reply, err
@@ -197,7 +198,8 @@ func (in *Service) readSegment(r segmentRequest) ([]byte, error) {
 	var got int
 	p, err := in.replica(r.TopicID, r.Partition, r.Replica)
 	if err == nil {
-		if at, err := p.Storage().Progress(); err == nil && r.Last != nil && at.Start > *r.Last {
+		later := p.Storage().Life() - seglog.LifeOf(r.Generation)
+		if at, err := p.Storage().Progress(); err == nil && r.Last != nil && (later > 0 || later == 0 && at.Start > *r.Last) {
 			return nil, nil
 		}
 		got, err = p.Storage().ReadSegment(r.Segment, buf, r.Pos)

@@ -173,6 +173,7 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 			})
 		}
 		wg.Wait()
+		c.failEarlierLives()
 		c.tiered = c.tiered || slices.ContainsFunc(c.replicas, func(r *verified) bool { return r.reply.LogStart != nil })
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -198,6 +199,15 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 	}
 	c.replicas = left
 	return nil
+}
+
+// failEarlierLives keeps the records from before a recopy from being compared with the new ones.
+func (c *comparison) failEarlierLives() {
+	for _, r := range c.replicas {
+		if r.err == nil && slices.ContainsFunc(c.replicas, func(other *verified) bool { return other.reply.Life > r.reply.Life }) {
+			r.err = errors.New("it still has the records from before raftsman mirror recopy")
+		}
+	}
 }
 
 // assigned says whether a replica still belongs to the partition.

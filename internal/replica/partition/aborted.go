@@ -22,6 +22,7 @@ type abortReader struct {
 // readRun has the transactions of a run whose markers are at floor or above.
 type readRun struct {
 	run   txnstate.AbortRun
+	life  int64
 	floor int64
 	all   []record.Aborted
 }
@@ -57,8 +58,9 @@ func (r *abortReader) between(log *seglog.Log, x txnstate.AbortIndex, from, to i
 
 // read follows the links from a run's newest marker down to floor.
 func (r *abortReader) read(log *seglog.Log, run txnstate.AbortRun, floor int64) (all []record.Aborted, err error) {
+	life := log.Life()
 	r.mu.Lock()
-	i := slices.IndexFunc(r.cache, func(c readRun) bool { return c.run == run && c.floor <= floor })
+	i := slices.IndexFunc(r.cache, func(c readRun) bool { return c.run == run && c.life == life && c.floor <= floor })
 	if i >= 0 {
 		all = r.cache[i].all
 	}
@@ -76,7 +78,7 @@ func (r *abortReader) read(log *seglog.Log, run txnstate.AbortRun, floor int64) 
 	slices.Reverse(all)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.cache = append(slices.Clone(r.cache[max(len(r.cache)+1-cachedRuns, 0):]), readRun{run, floor, all})
+	r.cache = append(slices.Clone(r.cache[max(len(r.cache)+1-cachedRuns, 0):]), readRun{run, life, floor, all})
 	return all, nil
 }
 

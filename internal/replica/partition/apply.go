@@ -130,6 +130,9 @@ func (p *Partition) applyCompacted(e entry) (*outcome, error) {
 }
 
 func (p *Partition) beginEpoch(epoch int32, time int64) {
+	if epoch > p.state.epoch && p.state.mirror.rewinds() {
+		p.rewind(time)
+	}
 	p.state.epoch = epoch
 	p.state.epochs = p.state.epochs.begin(epoch, p.log.State().Next)
 	p.state.active.begin(p.log, time)

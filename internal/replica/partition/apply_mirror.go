@@ -28,6 +28,8 @@ type MirrorState struct {
 	// Diverged says that it does not. DivergedAt is then the first offset that only this log may have.
 	Diverged   bool  `json:"diverged,omitempty"`
 	DivergedAt int64 `json:"diverged_at,omitempty"`
+	// Recopy has the next leader epoch empty the partition, unless it is promoted first.
+	Recopy bool `json:"recopy,omitempty"`
 
 	Promoted   bool  `json:"promoted,omitempty"`
 	PromotedAt int64 `json:"promoted_at,omitempty"` // the first offset that is not the source's
@@ -82,6 +84,7 @@ type MirrorStep struct {
 	Seal       bool   `json:"seal,omitempty"`
 	Begin      string `json:"begin,omitempty"` // the source's topic id
 	Promote    bool   `json:"promote,omitempty"`
+	Recopy     *Halt  `json:"recopy,omitempty"` // see recopy.go
 
 	// From must be the partition's next offset, so that a lost entry cannot leave a hole.
 	From int64 `json:"from,omitempty"`
@@ -111,6 +114,8 @@ func (p *Partition) applyMirror(e entry) (*outcome, error) {
 	switch term := uint64(e.arg[0]); {
 	case term != 0 && term != e.term:
 		return &outcome{err: ErrOtherTerm}, nil
+	case step.Recopy != nil:
+		return p.applyRecopy(*step.Recopy), nil
 	case p.state.mirror.precedes(&step) && (p.next == 0 || !step.needsEmptyLog()):
 		err = p.applyPhase(&next, step, e)
 	case step.phase() != 0 || !p.state.mirror.open() || step.Generation != next.Generation,

@@ -15,7 +15,7 @@
 //	Storage     verifies and repairs segments                          storage.go, repair.go
 //	Restorer    fills an empty partition from a backup                 restore.go
 //	Tier        moves segments to tiered storage                       tier*.go
-//	Mirror      stores the batches of another cluster's partition      mirror*.go
+//	Mirror      stores the batches of another cluster's partition      mirror*.go, recopy.go
 //	Shares      stores what share groups have acknowledged             shares.go
 //
 // # The write path

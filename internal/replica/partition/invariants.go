@@ -22,8 +22,11 @@ func (p *Partition) watermarks() watermarks {
 
 // applyChecked applies an entry, and panics if it leaves the partition inconsistent.
 func (p *Partition) applyChecked(e entry) (*outcome, error) {
-	before := p.watermarks()
+	before, life := p.watermarks(), p.log.Life()
 	out, err := kinds[e.kind].apply(p, e)
+	if p.log.Life() != life {
+		before = p.watermarks()
+	}
 	if err == nil {
 		refused := out.err != nil && e.kind != kindRefill // which keeps the batches before the refused one
 		p.assert(kinds[e.kind].name, errors.Join(before.checkStep(p.watermarks(), refused), p.checkState()))

@@ -74,6 +74,7 @@ func (m *maintainer) due(ctx context.Context) (entries [][]byte) {
 		if p.left() {
 			continue
 		}
+		p.Mirror().EndEpoch()
 		for _, command := range m.plan(p) {
 			if it := (item{p: p, command: command}); it.deletesByTime() {
 				deletions = append(deletions, it)

@@ -59,7 +59,7 @@ const (
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Mirror.generation() > 0:
+	case m.Mirror.generation() > 0, m.Mirror.rewinds(), m.Log.Life() > 0:
 		m.Version = manifestVersion
 	case !m.Shares.IsZero():
 		m.Version = 9

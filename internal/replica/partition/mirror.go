@@ -34,13 +34,14 @@ type MirrorProgress struct {
 	Offsets          Offsets
 	Leading          bool
 	OpenTransactions int
+	Life             int64 // see Storage.Life
 }
 
 // Progress returns what this replica has applied.
 func (m Mirror) Progress() MirrorProgress {
 	m.p.mu.Lock()
 	defer m.p.mu.Unlock()
-	now := MirrorProgress{Offsets: m.p.offsets, Leading: m.p.leading, OpenTransactions: len(m.p.openNow)}
+	now := MirrorProgress{Offsets: m.p.offsets, Leading: m.p.leading, OpenTransactions: len(m.p.openNow), Life: m.p.life.Load()}
 	if s := m.p.mirror.Load(); s != nil {
 		now.MirrorState = *s
 	}

@@ -81,6 +81,7 @@ type Partition struct {
 	watchers    map[Watcher]struct{}
 	settings    atomic.Pointer[SharedSettings] // not guarded
 	mirror      atomic.Pointer[MirrorState]    // written under mu
+	life        atomic.Int64                   // of the log that offsets describes; written under mu
 	closed      bool
 	// producersSize is what the partition has added to Config.Producers.
 	producersSize int64
@@ -149,6 +150,7 @@ func (p *Partition) publish() {
 	}
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
+	p.publishLifeLocked()
 	thawed := p.mirror.Swap(p.state.mirror).frozen() && !p.state.mirror.frozen()
 	p.countProducersLocked()
 	p.publishSharesLocked(p.state.shares)

@@ -42,7 +42,7 @@ type Fetched struct {
 func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	p.mu.Lock()
 	log, o, index, serves := p.log, p.offsets, p.aborted, p.leading
-	start, localStart := p.tiers.Start, p.tiers.Local
+	start, localStart, life := p.tiers.Start, p.tiers.Local, p.life.Load()
 	if f.Follower {
 		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0 && !p.Sealed()
 	}
@@ -71,6 +71,10 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 		got.Data, got.Aborted, err = p.readWithAborted(log, index, f, limit)
 	default:
 		got.Data, err = log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
+	}
+	if log.Life() != life { // the leader epoch has ended meanwhile, and the log was emptied
+		got.Data.Release()
+		return Fetched{Offsets: o}, ErrNotLeader
 	}
 	if !errors.Is(err, seglog.ErrOutOfRange) {
 		return got, err

@@ -70,7 +70,7 @@ func (s *Solo) Stage(ctx context.Context, manifest []byte, fetch replication.Fet
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
 	s.installing = nil
-	s.stager.makeRoom(s.p, m.Log.Start)
+	s.stager.makeRoom(s.p, m.Log)
 	return s.stager.stage(ctx, s.Partitions(), s.targets(m), fetch, progress)
 }
 
@@ -82,7 +82,8 @@ func (s *Solo) Staged(manifest []byte) error {
 	}
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
-	if applied, _ := s.p.Offsets(); m.Log.Next < applied.HighWatermark {
+	applied, _ := s.p.Offsets()
+	if life := s.p.life.Load(); m.Log.Life() < life || m.Log.Life() == life && m.Log.Next < applied.HighWatermark {
 		return fmt.Errorf("the manifest ends at offset %d, this replica has applied all before %d", m.Log.Next, applied.HighWatermark)
 	}
 	err = s.stager.check(s.targets(m))
@@ -100,7 +101,7 @@ func (s *Solo) sweep() {
 	}
 	defer s.stageMu.Unlock()
 	applied, _ := s.p.Offsets()
-	if end := s.installing; end != nil && applied.HighWatermark <= end.HighWatermark && applied.Epoch <= end.Epoch {
+	if end := s.installing; end != nil && (applied.Epoch < end.Epoch || applied.Epoch == end.Epoch && applied.HighWatermark <= end.HighWatermark) {
 		return
 	}
 	if s.stager.sweep(s.p) {

@@ -96,11 +96,15 @@ func (s Space) sealsEarly(log *seglog.Log, settings Settings, age time.Duration)
 // snapshot. A full follower cannot store the entry that raises its log start, so leaderStart is the
 // leader's, or 0.
 func (s Storage) RemoveExpired(leaderStart int64) error {
+	return s.removeExpired(s.Life(), leaderStart)
+}
+
+func (s Storage) removeExpired(life, leaderStart int64) error {
 	s.p.mu.Lock() // not applyMu: an apply may be waiting for space
 	log := s.p.log
 	s.p.mu.Unlock()
 	if log == nil || s.p.left() || s.p.cfg.level() < featurelevel.Merges {
 		return nil
 	}
-	return log.RemoveExpired(max(log.Start(), leaderStart))
+	return log.RemoveExpired(life, max(log.Start(), leaderStart))
 }

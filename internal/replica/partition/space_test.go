@@ -157,7 +157,7 @@ func TestOutdatedManifestIsReplaced(t *testing.T) {
 	}
 	outdated := p.log.State()
 	start := outdated.Segments[1].Base
-	if err := errors.Join(p.Group().Snapshot(), p.log.RemoveExpired(start)); err != nil {
+	if err := errors.Join(p.Group().Snapshot(), p.log.RemoveExpired(0, start)); err != nil {
 		t.Fatal(err)
 	}
 	propose(nil, p.command(kindLogStart, start))

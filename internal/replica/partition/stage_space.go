@@ -1,17 +1,24 @@
 package partition
 
 import (
+	"math"
+
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // makeRoom removes the segments that have expired according to the leader's manifest, if the disk is full.
 // It needs no lock that an apply holds while it waits for space.
-func (s *stager) makeRoom(p *Partition, leaderStart int64) {
+func (s *stager) makeRoom(p *Partition, leader seglog.State) {
 	if p == nil || s.cfg.Segments.Writer.Ledger().State().Level < diskspace.Full {
 		return
 	}
-	if err := p.Storage().RemoveExpired(leaderStart); err != nil {
+	life, start := leader.Life(), leader.Start
+	if own := p.Storage().Life(); own < life {
+		life, start = own, math.MaxInt64
+	}
+	if err := p.Storage().removeExpired(life, start); err != nil {
 		p.logger.Warn("cannot remove expired segments from a full disk", "err", err)
 	}
 }
@@ -34,6 +41,9 @@ func (s *stager) cost(live []*Partition, targets []stageTarget) (missing, frees 
 		var earlier Copy
 		if t.earlier != nil {
 			earlier, _ = t.earlier()
+		}
+		if earlier.Manifest.Log.Life() != t.log.Life() {
+			earlier = Copy{}
 		}
 		for _, seg := range t.log.Segments {
 			have := min(size(logDir(t.dir), seg.FileName()), seg.Bytes)

@@ -31,6 +31,9 @@ func (s Storage) Progress() (Progress, error) {
 	return Progress{Applied: applied, Start: s.p.firstStored, HighWatermark: s.p.offsets.HighWatermark}, nil
 }
 
+// Life returns how often this replica has emptied its log. Only replicas in the same life have the same records.
+func (s Storage) Life() int64 { return s.p.life.Load() }
+
 // Digest hashes a range below the high watermark, and returns the local start. The digest is empty if
 // the range begins below that.
 func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
@@ -115,7 +118,7 @@ func (s Storage) Layout() (l Layout, err error) {
 		l.CompactedUpTo = max(l.CompactedUpTo, c.UpTo)
 	}
 	for _, seg := range st.Segments {
-		if seg.Generation > 0 {
+		if seg.Rewritten() {
 			l.CompactedUpTo = max(l.CompactedUpTo, seg.LastOffset+1)
 		}
 	}

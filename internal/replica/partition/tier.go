@@ -31,11 +31,15 @@ type RemoteStorage interface {
 	MaxTimestamp(ctx context.Context, t Tier, floor int64) (int64, error)
 }
 
-// Tier is a partition as package tiering sees it. It is comparable.
-type Tier struct{ p *Partition }
+// Tier is a partition as package tiering sees it. It is comparable. It closes when the log is rewound,
+// so that no cached chunk and no job outlives its records.
+type Tier struct {
+	p    *Partition
+	life int64
+}
 
 // Tier returns the partition's side of tiered storage.
-func (p *Partition) Tier() Tier { return Tier{p} }
+func (p *Partition) Tier() Tier { return Tier{p, p.life.Load()} }
 
 // Identity returns the partition's names.
 func (t Tier) Identity() Identity { return t.p.Identity() }
@@ -74,11 +78,11 @@ func (t Tier) HasEvidenceLevel() bool { return t.p.cfg.level() >= featurelevel.E
 // Leading reports whether this replica serves as the leader.
 func (t Tier) Leading() bool {
 	_, leading := t.p.Offsets()
-	return leading
+	return leading && t == t.p.Tier()
 }
 
 // Closed reports whether this copy of the partition has stopped serving for good.
-func (t Tier) Closed() bool { return t.p.Closed() }
+func (t Tier) Closed() bool { return t.p.Closed() || t != t.p.Tier() }
 
 // Downloaded wakes the readers that wait for the store.
 func (t Tier) Downloaded() {
@@ -89,7 +93,12 @@ func (t Tier) Downloaded() {
 }
 
 // Commit replicates a change. After any error but remote.ErrOutdated, its outcome is unknown.
-func (t Tier) Commit(c remote.Change) error { return t.p.commitCommand(t.command(c), nil) }
+func (t Tier) Commit(c remote.Change) error {
+	if t != t.p.Tier() {
+		return remote.ErrOutdated
+	}
+	return t.p.commitCommand(t.command(c), nil)
+}
 
 func (t Tier) command(c remote.Change) []byte {
 	payload, _ := json.Marshal(c) // it has only numbers and strings

@@ -48,20 +48,20 @@ type writeTimes struct {
 }
 
 type writeTime struct {
-	base, bytes int64
-	at          time.Time
+	base, generation, bytes int64
+	at                      time.Time
 }
 
 func (w *writeTimes) of(log *seglog.Log, seg seglog.SegmentInfo) (time.Time, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := sort.Search(len(w.known), func(i int) bool { return w.known[i].base >= seg.Base })
-	if i < len(w.known) && w.known[i].base == seg.Base && w.known[i].bytes == seg.Bytes {
+	if i < len(w.known) && w.known[i].base == seg.Base && w.known[i].generation == seg.Generation && w.known[i].bytes == seg.Bytes {
 		return w.known[i].at, true
 	}
 	at, ok := log.WrittenAt(seg.Base)
 	if ok {
-		w.known = append(w.known[:i], writeTime{seg.Base, seg.Bytes, at})
+		w.known = append(w.known[:i], writeTime{seg.Base, seg.Generation, seg.Bytes, at})
 		w.known = w.known[max(len(w.known)-log.Segments(), 0):]
 	}
 	return at, ok

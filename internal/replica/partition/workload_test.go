@@ -222,6 +222,8 @@ func (w *workload) mirrorStep(p *Partition) (c command, data []byte) {
 	switch n := w.rnd.IntN(24); {
 	case n < 3:
 		s = MirrorStep{Promote: true}
+	case n > 12 && p.state.mirror.halted():
+		s = MirrorStep{Recopy: &Halt{w.near(p.log.Life()), p.state.mirror.Generation, p.next}}
 	case n == 3 || p.state.mirror == nil || p.state.mirror.Sealed:
 		s = MirrorStep{Begin: "source"}
 	case n > 20 && p.state.mirror.Promoted:

@@ -140,11 +140,7 @@ func (c *compaction) run() error {
 			return err
 		}
 	}
-	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
-	c.log.compacted = Compacted{
-		Seq: c.req.Seq, UpTo: max(c.st.UpTo, end), Generation: c.st.Generation,
-	}
+	c.advance(Compacted{Seq: c.req.Seq, UpTo: max(c.st.UpTo, end), Generation: c.st.Generation})
 	return nil
 }
 
@@ -280,7 +276,7 @@ func (c *compaction) group(segs []extent) int {
 }
 
 func (c *compaction) replaceAll() error {
-	for segs := c.rest(); len(segs) > 0; {
+	for segs := c.rest(); len(segs) > 0 && !c.rewound(); {
 		n := c.group(segs)
 		if err := c.replace(segs[:n], n == len(segs)); err != nil {
 			return err

@@ -73,7 +73,7 @@ func (l *Log) failCompact(err error) error {
 func (c *compaction) advance(st Compacted) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	c.st, c.log.compacted = st, st
+	c.advanceLocked(st)
 }
 
 // swap puts made, which is durable, or nothing, in the place of the group.
@@ -86,7 +86,7 @@ func (c *compaction) swap(group []extent, made []*segment, st Compacted) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c.st, l.compacted = st, st
+	c.advanceLocked(st)
 	segs := make([]*segment, 0, len(l.segs))
 	placed := false
 	for _, s := range l.segs {

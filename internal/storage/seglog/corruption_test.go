@@ -163,7 +163,7 @@ func TestRemovalDuringAReadIsNoCorruption(t *testing.T) {
 	r := newRig(t, 10)
 	r.opts.FS = vfs.NewFail(r.disk, func(op vfs.Op, name string) error {
 		if base, ok := SegmentBase(name); ok && op == vfs.OpOpen && base < 8 {
-			return r.RemoveExpired(base + 4)
+			return r.RemoveExpired(0, base+4)
 		}
 		return nil
 	})

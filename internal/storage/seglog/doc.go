@@ -16,6 +16,7 @@
 //
 // and, for those that compaction has made, <base offset>-<generation, 10 digits> with
 // the same endings. On a full disk there may be start markers, <offset, 20 digits>.start (expire.go).
+// After a Rewind all names have a generation, with more digits (rewind.go).
 //
 // A batch is stored as it was produced, except base offset (bytes 0 to 7) and
 // leader epoch (bytes 12 to 15), which lie outside the batch's own CRC. The

@@ -13,30 +13,30 @@ import (
 
 // Segments are normally removed after a manifest that does not name them, but a full disk has no room for
 // a manifest. A start marker needs none: its name says that the log starts no earlier than at that offset,
-// whatever the manifest says. Its content means nothing.
+// whatever the manifest says. Its content means nothing. It holds for one life of the log (rewind.go).
 
 const startSuffix = ".start"
 
-func startMarker(dir string, start int64) string {
-	return vfs.Join(dir, segmentKey{base: start}.fileName(startSuffix))
+func startMarker(dir string, start segmentKey) string {
+	return vfs.Join(dir, start.fileName(startSuffix))
 }
 
-// readStartMarkers returns the offsets of a directory's start markers, in ascending order.
-func readStartMarkers(fsys vfs.FS, dir string) (starts []int64, err error) {
+// readStartMarkers returns a directory's start markers.
+func readStartMarkers(fsys vfs.FS, dir string) (starts []segmentKey, err error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, name := range names {
 		digits, isMarker := strings.CutSuffix(name, startSuffix)
-		if start, ok := parseNumber(digits, 20); isMarker && ok {
+		if start, _, ok := parseName(digits + logSuffix); isMarker && ok {
 			starts = append(starts, start)
 		}
 	}
 	return starts, err
 }
 
-func createStartMarker(fsys vfs.FS, dir string, start int64) error {
+func createStartMarker(fsys vfs.FS, dir string, start segmentKey) error {
 	f, err := fsys.Create(startMarker(dir, start))
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -56,9 +56,12 @@ func (st State) sealedEnd() int64 {
 }
 
 // withStartMarkers returns st without the sealed segments below the markers.
-func (st State) withStartMarkers(starts []int64) State {
+func (st State) withStartMarkers(starts []segmentKey) State {
 	for _, start := range starts {
-		st.Start = max(st.Start, min(start, st.sealedEnd()))
+		if LifeOf(start.generation) != st.Life() {
+			continue
+		}
+		st.Start = max(st.Start, min(start.base, st.sealedEnd()))
 		for len(st.Segments) > 0 && st.Segments[0].LastOffset < st.Start {
 			st.Segments = st.Segments[1:]
 		}
@@ -66,21 +69,21 @@ func (st State) withStartMarkers(starts []int64) State {
 	return st
 }
 
-// RemoveExpired removes segments below start, which must be a committed log start, without waiting for a
+// RemoveExpired removes segments below start, which must be a committed log start of that life, without waiting for a
 // manifest. It needs no free space, and does not wait for an Append, which may be waiting for space. The
 // segment that is active in the last durable manifest stays, with all later ones, because replay continues it.
-func (l *Log) RemoveExpired(start int64) error {
+func (l *Log) RemoveExpired(life, start int64) error {
 	defer l.tell()
-	if err := l.markExpired(start); err != nil {
+	if err := l.markExpired(life, start); err != nil {
 		return fmt.Errorf("remove expired segments in %s: %w", l.dir, err)
 	}
 	return l.reap()
 }
 
-func (l *Log) markExpired(start int64) error {
+func (l *Log) markExpired(life, start int64) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
-	if err := l.alive(); err != nil {
+	if err := l.alive(); err != nil || life != l.Life() {
 		return err
 	}
 	l.mu.Lock()
@@ -93,9 +96,9 @@ func (l *Log) markExpired(start int64) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	err := createStartMarker(l.fs, l.dir, start)
+	err := createStartMarker(l.fs, l.dir, l.keyAt(start))
 	if errors.Is(err, syscall.ENOSPC) { // not even an empty file fits; an index can be rebuilt
-		err = l.fs.Rename(expired[0].indexPath(), startMarker(l.dir, start))
+		err = l.fs.Rename(expired[0].indexPath(), startMarker(l.dir, l.keyAt(start)))
 	}
 	if err != nil {
 		return err
@@ -105,7 +108,7 @@ func (l *Log) markExpired(start int64) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.startMarkers = append(l.startMarkers, start)
+	l.startMarkers = append(l.startMarkers, l.keyAt(start))
 	l.start = max(l.start, start)
 	for _, s := range expired {
 		if !s.obsolete {
@@ -124,12 +127,16 @@ func (l *Log) noteDurable(st State) (err error) {
 	if l.closed() {
 		return nil
 	}
-	l.durableSealed = st.sealedEnd()
-	l.startMarkers = slices.DeleteFunc(l.startMarkers, func(start int64) bool {
-		if start <= st.Start {
+	if st.Life() == l.Life() {
+		l.durableSealed = st.sealedEnd()
+	}
+	l.startMarkers = slices.DeleteFunc(l.startMarkers, func(start segmentKey) bool {
+		life := LifeOf(start.generation)
+		covered := life < st.Life() || life == st.Life() && start.base <= st.Start
+		if covered {
 			err = errors.Join(err, removeFile(l.fs, startMarker(l.dir, start)))
 		}
-		return start <= st.Start
+		return covered
 	})
 	return err
 }

@@ -43,7 +43,7 @@ func TestRemoveExpired(t *testing.T) {
 			full.Store(true)
 			for _, step := range []struct{ committed, start, freed int64 }{{5, 0, 0}, {15, 15, 1}, {99, 30, 2}} {
 				before := mem.Used()
-				check(l.RemoveExpired(step.committed))
+				check(l.RemoveExpired(0, step.committed))
 				if freed := (before - mem.Used()) / manifest.Segments[0].Bytes; l.Start() != step.start || freed != step.freed {
 					t.Fatalf("start %d and %d segments freed, want %+v", l.Start(), freed, step)
 				}
@@ -88,7 +88,7 @@ func TestStartMarkerOutlivesOlderManifests(t *testing.T) {
 		}
 	}
 	manifest := l.State()
-	if err := errors.Join(l.SyncTo(manifest), l.RemoveObsolete(manifest), l.RemoveExpired(20), l.RemoveObsolete(manifest), l.Close()); err != nil {
+	if err := errors.Join(l.SyncTo(manifest), l.RemoveObsolete(manifest), l.RemoveExpired(0, 20), l.RemoveObsolete(manifest), l.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if start := mustOpen(t, opts, manifest).Start(); start != 20 {

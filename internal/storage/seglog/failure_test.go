@@ -26,7 +26,7 @@ func TestSyncWithFailures(t *testing.T) {
 			r.add(2)
 			st := r.State()
 			if !d.Try(t, "", func() error { return r.SyncTo(st) }) {
-				expect.That(r.fatal.Load(), r.SyncTo(st), r.Append(rigBytes(t, 9, 10), 9, 1), r.RemoveExpired(1), r.fatal.Load()).
+				expect.That(r.fatal.Load(), r.SyncTo(st), r.Append(rigBytes(t, 9, 10), 9, 1), r.RemoveExpired(0, 1), r.fatal.Load()).
 					Is(t, 1, testdisk.ErrInjected, testdisk.ErrInjected, testdisk.ErrInjected, 1)
 				return
 			}
@@ -45,7 +45,7 @@ func TestOpenWithFailures(t *testing.T) {
 		st := r.State()
 		r.add(4)
 		r.opts.Late = true
-		expect.NoError(t, r.SyncTo(r.State()), r.Close(), createStartMarker(d, "log", 4))
+		expect.NoError(t, r.SyncTo(r.State()), r.Close(), createStartMarker(d, "log", segmentKey{base: 4}))
 		if d.Try(t, "", func() (err error) { r.Log, err = Open(r.opts, st); return err }) {
 			expect.That(r.files("log", ""), len(readFileOf(t, d, "log/"+logName(8)))).Is(t, "[4.index 4.log 4.start 8.log]", 200)
 			r.crash(st)
@@ -159,7 +159,7 @@ func TestRemovalWithFailures(t *testing.T) {
 		st := r.State()
 		r.holds(0, 14)
 		r.SetStart(4)
-		if !d.Try(t, "", func() error { return errors.Join(r.RemoveExpired(11), r.RemoveObsolete(r.State())) }) {
+		if !d.Try(t, "", func() error { return errors.Join(r.RemoveExpired(0, 11), r.RemoveObsolete(r.State())) }) {
 			return
 		}
 		expect.That(r.files("log", ".log"), r.files("log", ".start"), r.Segments(), r.Obsolete(), d.OpenFiles()).Is(t, "[8 12]", "[]", 2, 0, 2)
@@ -240,7 +240,7 @@ func TestCloneWithFailures(t *testing.T) {
 			}
 			st := r.State()
 			st.Sealed = c.sealed
-			expect.NoError(t, r.RemoveExpired(4))
+			expect.NoError(t, r.RemoveExpired(0, 4))
 			if d.Try(t, "", func() error { return Clone(fsys, "log", "clone", st) }) {
 				expect.That(d.Count("^write clone"), len(r.files("clone", ".index")) > 0, d.SyncDir("clone"), d.SyncDir(".")).Is(t, c.copies, c.links, nil, nil)
 				r.opts.Dir = "clone"

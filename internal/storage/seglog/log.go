@@ -79,6 +79,7 @@ type Log struct {
 	onFatal      func(error)
 	onDamage     func(int64, *DamageError)
 
+	life     atomic.Int64          // see Rewind; changed under appendMu, syncMu and mu
 	lastTick atomic.Int64          // Writer.tick of the last Append
 	dead     atomic.Pointer[error] // why it accepts nothing more: closed or failed
 	failure  atomic.Pointer[error] // what failed, until OnFatal was told
@@ -90,8 +91,8 @@ type Log struct {
 	wmu    sync.Mutex // one writer of the files at a time
 	job    writeJob   // scratch; guarded by wmu
 
-	durableSealed int64   // sealedEnd of the last durable manifest; guarded by syncMu
-	startMarkers  []int64 // guarded by syncMu
+	durableSealed int64        // sealedEnd of the last durable manifest; guarded by syncMu
+	startMarkers  []segmentKey // guarded by syncMu
 
 	removals sync.WaitGroup // those under way; Close waits for them
 

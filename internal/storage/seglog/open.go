@@ -34,6 +34,7 @@ func Open(opts Options, st State) (*Log, error) {
 		start: st.Start, next: st.Next, epoch: minEpoch, compacted: st.Compacted, ended: make(chan struct{}),
 		durableSealed: st.sealedEnd(), startMarkers: starts,
 	}
+	l.life.Store(st.Life())
 	if opts.Late && len(st.Segments) == 0 {
 		l.late.Store(true)
 	} else if err := makeDir(l.fs, l.dir); err != nil {

@@ -107,7 +107,7 @@ func (c *compaction) fetchSegment(info SegmentInfo, generation int64, fetch Fetc
 
 // graftEnd is where Graft ends.
 func graftEnd(own, from State, damaged SegmentInfo) (end int64, ok bool) {
-	if from.Compacted.Seq < own.Compacted.Seq {
+	if from.Compacted.Seq < own.Compacted.Seq || from.Life() != own.Life() {
 		return 0, false
 	}
 	least := max(damaged.LastOffset+1, own.Compacted.UpTo, own.Compacted.Done, from.Compacted.UpTo)

@@ -42,6 +42,9 @@ func (l *Log) RemoveObsolete(upTo State) error {
 	l.mu.Lock()
 	for _, s := range l.stale {
 		over := s.last < upTo.Start || s.replaced > 0 && s.replaced <= upTo.Compacted.Generation
+		if life := LifeOf(s.generation); life != upTo.Life() {
+			over = life < upTo.Life()
+		}
 		s.doomed = s.doomed || over && !named[s.segmentKey]
 	}
 	l.mu.Unlock()

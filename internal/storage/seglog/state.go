@@ -39,7 +39,7 @@ type SegmentInfo struct {
 	MaxTimestamp int64  `json:"max_ts"`      // greatest timestamp in ms, -1 when there is none
 	LastOffset   int64  `json:"last_offset"` // of its last record
 	// Generation is 0 for a segment that holds batches as they were appended.
-	// Compaction gives each one that it writes the next number.
+	// Compaction gives each one that it writes the next number. Rewind raises both.
 	Generation int64 `json:"generation,omitempty"`
 	// DeleteHorizon is the earliest time in ms at which a tombstone of the segment
 	// may go (KIP-534); 0 when it has none that compaction has met.
@@ -107,7 +107,7 @@ func (st State) Validate() error {
 	floor := int64(0)
 	for i, s := range st.Segments {
 		if s.Base < floor || s.LastOffset < s.Base || s.LastOffset >= st.Next || s.Bytes < record.BatchHeaderLen ||
-			s.Generation < 0 || s.Generation > st.Compacted.Generation {
+			s.Generation < 0 || s.Generation > st.Compacted.Generation || LifeOf(s.Generation) != st.Life() {
 			return fmt.Errorf("segment state: segment %d of %d (base %d, generation %d, last offset %d, %d bytes) does not fit, next offset %d, generation %d",
 				i, len(st.Segments), s.Base, s.Generation, s.LastOffset, s.Bytes, st.Next, st.Compacted.Generation)
 		}
@@ -134,7 +134,7 @@ func parseName(name string) (key segmentKey, index, ok bool) {
 		return key, index, false
 	}
 	if compacted {
-		key.generation, ok = parseNumber(generation, 10)
+		key.generation, ok = parseNumber(generation, max(10, len(strings.TrimLeft(generation, "0"))))
 		ok = ok && key.generation > 0
 	}
 	return key, index, ok

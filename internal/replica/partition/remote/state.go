@@ -139,6 +139,13 @@ func (s State) WithStart(offset int64) State {
 	return s
 }
 
+// Rewound returns the State of a log that was emptied at the time now, in Unix ms. It gives up all objects.
+func (s State) Rewound(now int64) State {
+	s, _ = s.Apply(Change{Discard: true}, now) // which is never outdated
+	s.Start, s.Local = 0, 0
+	return s
+}
+
 // A Change is the payload of a raft entry, as JSON. One of its fields is set.
 type Change struct {
 	Begin    *Begin    `json:"begin,omitempty"`

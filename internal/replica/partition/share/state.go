@@ -178,6 +178,14 @@ func (s *State) KeepStarts() {
 	}
 }
 
+// Rewound returns the state for a log that was emptied: no group has been delivered anything.
+func (s State) Rewound() State {
+	for _, g := range s.Groups {
+		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: min(g.Start, 0)})
+	}
+	return s
+}
+
 // Expirable reports whether Expire would forget a deleted group at the time now, in Unix ms.
 func (s State) Expirable(now int64) bool {
 	return len(s.Deleted) > 0 && now-s.Deleted[0].Time > DeletedLife.Milliseconds()
