@@ -13,9 +13,6 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
-// maxConfiguredGroups bounds the group configurations, which every node holds in memory.
-const maxConfiguredGroups = 10_000
-
 // ConfiguredGroups implements kafka.Groups.
 func (b *Broker) ConfiguredGroups() []string {
 	return slices.Sorted(maps.Keys(b.Store.View().GroupConfigs))
@@ -39,7 +36,7 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 	brokers := b.configs(v)
 	alter := func(set map[string]string) (map[string]string, error) {
 		next, err := brokers.AlterGroup(set, c.Change)
-		if len(set) == 0 && len(next) > 0 && len(v.GroupConfigs) >= maxConfiguredGroups {
+		if len(set) == 0 && len(next) > 0 && len(v.GroupConfigs) >= cluster.MaxConfiguredGroups {
 			return nil, kafka.Errorf(kerr.PolicyViolation, "%d groups have configurations, which is the limit: delete those of unused groups", len(v.GroupConfigs))
 		}
 		return next, err
@@ -48,7 +45,7 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 		_, err := alter(v.GroupConfigs[c.Resource.Name].Config)
 		return b.alterError(err)
 	}
-	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, alter)
+	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, c.Ops, alter)
 	forShares := slices.ContainsFunc(c.Ops, func(op config.Op) bool { return config.ForShares(op.Name) })
 	if err != nil || !forShares || v.Level.Level < featurelevel.ShareGroups {
 		b.Store.CatchUp(ctx, rev)

@@ -36,6 +36,7 @@ func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
 
 	// The settings of a share group that has not started are still known after the source has failed.
 	const setting = "share.auto.offset.reset=earliest"
+	expectLine(t, 0, "", "group config set later share.auto.offset.reset=latest")
 	expectLine(t, 0, "", "group config set later "+setting+" --brokers "+source)
 	await("mirror status old", setting)
 	old.Stop(1)

@@ -13,9 +13,13 @@ import (
 
 const groupConfigs = "config/groups/"
 
+// MaxConfiguredGroups bounds the group configurations, which every node holds in memory.
+const MaxConfiguredGroups = 10_000
+
 // GroupConfig is what was set for a consumer group. It outlives the group, as in Kafka.
 type GroupConfig struct {
 	Config map[string]string `json:"config"`
+	Copied CopiedSettings    `json:"copied_by_mirror,omitzero"`
 
 	ModRevision int64 `json:"-"`
 }
@@ -25,8 +29,8 @@ func GroupConfigKey(group string) string { return groupConfigs + url.PathEscape(
 
 // EditGroupConfig is EditBrokerConfig for a group. The key is deleted when nothing is set any more,
 // and an invalid value is replaced. The caller checks the feature level. If nothing changes, it
-// returns the revision of the stored value.
-func (s *Store) EditGroupConfig(ctx context.Context, group string, change func(config map[string]string) (map[string]string, error)) (int64, error) {
+// returns the revision of the stored value. The named settings no longer follow a mirror.
+func (s *Store) EditGroupConfig(ctx context.Context, group string, named []config.Op, change func(config map[string]string) (map[string]string, error)) (int64, error) {
 	key := s.keys.base + GroupConfigKey(group)
 	var stored int64
 	edits := []edit{{key: key, next: func(kv *mvccpb.KeyValue) ([]clientv3.Op, error) {
@@ -38,7 +42,7 @@ func (s *Store) EditGroupConfig(ctx context.Context, group string, change func(c
 		if err != nil {
 			return nil, err
 		}
-		return replace(key, kv, GroupConfig{Config: next}, len(next) > 0)
+		return replace(key, kv, c.edited(next, named), len(next) > 0)
 	}}}
 	rev := s.many(ctx, edits, nil)
 	if err := edits[0].err; err != nil {

@@ -123,6 +123,7 @@ func (g *Manager) configure(v *cluster.View) {
 	}
 	g.revisions = revisions
 	g.config = g.ConfigOf(v)
+	g.config.Generation = g.generation
 	g.config.Budget, g.config.Followed = g.Budget, g.followed
 	g.config.Sealed, g.config.SealOver = g.sealed, g.sealOver
 	for _, c := range g.All() {

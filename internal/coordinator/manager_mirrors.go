@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // mirrorRounds has the last complete round of each mirror's offsets.
@@ -39,4 +41,12 @@ func (g *Manager) followed(topic string) (at time.Time, mirrored bool) {
 		at = round.at
 	}
 	return at, from.Active()
+}
+
+// generation implements group.Config.Generation.
+func (g *Manager) generation(topic string) int64 {
+	if from := g.Store.View().Topics.Get(topic).Mirror; from.Active() && from.State != cluster.TopicSealed {
+		return from.Generation
+	}
+	return 0
 }

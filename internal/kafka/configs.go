@@ -24,9 +24,6 @@ const (
 	configLoggers = int8(kmsg.ConfigResourceTypeBrokerLogger)
 )
 
-// maxConfiguredGroup bounds a group's name where it becomes a key in etcd.
-const maxConfiguredGroup = 1024
-
 // configured is the resource whose ACLs guard a configuration.
 func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
 	switch kind {
@@ -73,8 +70,8 @@ func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (Conf
 		}
 		r.Name = strconv.FormatInt(id, 10) // not 01, or +1
 	case ConfigGroup:
-		if name == "" || len(name) > maxConfiguredGroup {
-			return r, Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", maxConfiguredGroup)
+		if name == "" || len(name) > config.MaxGroupName {
+			return r, Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", config.MaxGroupName)
 		}
 	case int8(kmsg.ConfigResourceTypeClientMetrics):
 		return r, Errorf(kerr.InvalidRequest, "raftsman has no client telemetry: read metrics from the clients themselves")

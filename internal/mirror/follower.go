@@ -231,6 +231,8 @@ func (r *round) syncOffsets(ctx context.Context, local map[string][]report.Parti
 	r.result.Groups, r.result.GroupsRead = res.Groups, err == nil
 	if r.report(res.Findings...); err != nil {
 		r.report(finding(report.Warning, "offsets-not-copied", "", "group offsets cannot be copied: %v", err))
+	} else {
+		r.syncGroupSettings(ctx)
 	}
 	return err == nil && res.Current
 }

@@ -33,6 +33,7 @@ func (r *round) seal(ctx context.Context) {
 	if err := r.opts.Coordinators.Seal(ctx, r.view, r.name, time.Since(r.changedAt) >= transactionGrace); err != nil {
 		r.wait("%v", err)
 	}
+	r.putGroupConfigs(ctx, r.view.HandOverShareSettings(r.name))
 	local := r.gather(ctx, r.view, r.name)
 	maps.DeleteFunc(local, func(topic string, _ []report.Partition) bool { return !r.mirror.Matches(topic) })
 	for _, topic := range slices.Sorted(maps.Keys(local)) {

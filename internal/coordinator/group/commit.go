@@ -138,11 +138,11 @@ func (m *Machine) offers(g *group, req *kmsg.OffsetCommitRequest) []offer {
 	}
 	all := make([]offer, 0, n)
 	for i := range req.Topics {
-		t := &req.Topics[i]
+		t, from := &req.Topics[i], m.clientOrigin(req.Topics[i].Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			o := offer{place: place{t.Topic, p.Partition}}
-			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), false, noMetadata, now, expires, t.TopicID}
+			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), false, from, noMetadata, now, expires, t.TopicID}
 			if req.Version == 1 && p.Timestamp >= 0 {
 				o.at, o.postdated = p.Timestamp, p.Timestamp > now
 			}

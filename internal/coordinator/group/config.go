@@ -59,6 +59,9 @@ type Config struct {
 	// Monotonic is a clock that never jumps, by which offsets from the future age. It may be nil.
 	Monotonic func() time.Time
 
+	// Generation returns that of a topic which is being copied, and otherwise 0. It may be nil.
+	Generation func(topic string) int64
+
 	// Followed says whether a topic is mirrored, and when its offsets last arrived from the source.
 	// Default: no topic is mirrored.
 	Followed func(topic string) (at time.Time, mirrored bool)

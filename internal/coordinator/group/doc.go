@@ -32,6 +32,7 @@
 //	key   about                     value
 //	0, 1  group, topic, partition   a committed offset; read 0-4, written 3, or 1
 //	                                with a time of expiry, or 4 with a topic id
+//	                                or an origin (origin.go)
 //	2     group                     its generation with members, subscriptions and
 //	                                assignments; read 0-4, written 3
 //	3-8,  a KIP-848 group           see consumer_record.go

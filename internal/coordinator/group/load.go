@@ -95,6 +95,8 @@ func readOffset(value []byte) (committed, error) {
 	r.tags(func(tag int, value []byte) {
 		if tag == 0 && len(value) == len(c.topicID) {
 			copy(c.topicID[:], value)
+		} else if tag == originTag {
+			c.origin = origin((&reader{src: value}).int16())
 		}
 	})
 	if r.err != nil {

@@ -17,6 +17,27 @@ const renewals = 10
 type MirrorCommit struct {
 	*kmsg.OffsetCommitRequest
 	Share bool // they are the start offsets of a share group, which is created if it is missing
+
+	// The remaining fields need featurelevel.Switches.
+
+	Mark bool // records that a mirror has stored the offsets
+	// Expected, if it is not nil, has the stored offsets in the request's order, and lets them move in both
+	// directions. If one that would change is not as expected, the commit fails with UNSTABLE_OFFSET_COMMIT.
+	Expected []int64
+	Remove   bool // deletes the offsets instead, except a client's own
+}
+
+func (c MirrorCommit) replaces() bool { return c.Expected != nil }
+
+func (c MirrorCommit) outdated(i int, stored int64) bool {
+	return c.replaces() && c.Expected[i] != stored
+}
+
+func (c MirrorCommit) origin() origin {
+	if c.Mark {
+		return copied
+	}
+	return 0
 }
 
 // MirrorResponse is the outcome of a MirrorCommit. After an error, some offsets of a very large
@@ -28,9 +49,11 @@ type MirrorResponse struct {
 	// Stored has the offsets from before the request, in its order; -1 is none. It is nil, with InUse,
 	// if a group of another type has the name.
 	Stored []int64
+	// Own says which of those a client has set since the topic began to be mirrored.
+	Own []bool
 }
 
-// commitMirrored raises the offsets of a group that is not in use.
+// commitMirrored changes the offsets of a group that is not in use.
 func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 	g := m.groups[req.Group]
 	if g == nil {
@@ -43,20 +66,29 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 		m.reply(w, resp)
 	}
 	var changes []offer
+	var removed []place
 	var err *kerr.Error
-	for _, o := range m.offers(g, req.OffsetCommitRequest) {
+	for i, o := range m.offers(g, req.OffsetCommitRequest) {
 		if t := m.topics.byName[o.topic]; t == nil || t.ID != o.topicID || o.partition < 0 || o.partition >= t.Partitions {
 			o.err = kerr.UnknownTopicID
 		}
 		old := g.offsets[o.topic][o.partition]
 		stored := old.fetch(o.partition, o.topicID, false).Offset
 		resp.Stored, err, o.epoch = append(resp.Stored, stored), cmp.Or(err, o.err), -1
+		own := m.ownOffset(o.topic, old)
+		resp.Own, o.origin = append(resp.Own, own), req.origin()
+		moves := o.offset > max(stored, -1) || req.replaces() && o.offset >= 0 && o.offset < stored
+		removes := req.Remove && stored >= 0 && !own
 		switch {
 		case old != nil && len(old.undecided) > 0:
 			resp.InUse = true
 		case old != nil && old.pending > 0: // what the log will have is not known yet
 			err = cmp.Or(err, kerr.UnstableOffsetCommit)
-		case o.offset > max(stored, -1), stored >= 0 && o.offset == stored && old.epoch < 0 && *o.metadata != *old.metadata:
+		case (moves || removes) && req.outdated(i, stored):
+			err = cmp.Or(err, kerr.UnstableOffsetCommit)
+		case removes:
+			removed = append(removed, o.place)
+		case moves, stored >= 0 && o.offset == stored && (old.epoch < 0 || !own) && *o.metadata != *old.metadata:
 			changes = append(changes, o)
 		case stored >= 0 && m.renewalDue(old.at):
 			changes = append(changes, m.renewal(o.place, old))
@@ -69,6 +101,13 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 		respond(kerr.InvalidGroupID)
 	case g.state == dead:
 		respond(kerr.CoordinatorNotAvailable)
+	case err == nil && len(removed) > 0:
+		m.forget(g, removed, func(failed error) {
+			if failed != nil {
+				err = commitRefusal(failed)
+			}
+			respond(err)
+		})
 	case err != nil || len(changes) == 0:
 		respond(err)
 	default:

@@ -5,6 +5,7 @@ type committed struct {
 	offset    int64
 	epoch     int32 // of the leader that gave the last record consumed; -1: not known
 	postdated bool  // the client has dated it in the future (OffsetCommit 1)
+	origin    origin
 	metadata  *string
 	at        int64    // when it was committed, ms
 	expires   int64    // when the client wanted it to expire (OffsetCommit 2-4), ms; -1: as configured

@@ -9,17 +9,20 @@ type Position struct {
 	Subscribed   bool  // a member of the group reads the topic
 	// Share marks a partition of a share group. Its leader has the offset, so Offset and CommittedAt are 0.
 	Share bool
+	// Replaceable says that a mirror has stored it, or that it is from before its topic's last seal.
+	Replaceable bool
 }
 
-// Positions returns the committed offsets of all groups, in no order.
-func (m *Machine) Positions() (all []Position) {
+// Positions returns the committed offsets of all groups, in no order. It never returns nil.
+func (m *Machine) Positions() []Position {
+	all := []Position{}
 	for name, g := range m.groups {
 		all = append(all, g.share.positions()...)
 		for topic, partitions := range g.offsets {
 			subscribed := (g.consumers != nil || len(g.order) > 0) && g.subscribed(topic)
 			for partition, o := range partitions {
 				if o.known && o.offset >= 0 {
-					all = append(all, Position{name, topic, partition, o.offset, o.at, subscribed, false})
+					all = append(all, Position{name, topic, partition, o.offset, o.at, subscribed, false, !m.ownOffset(topic, o)})
 				}
 			}
 		}

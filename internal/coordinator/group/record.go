@@ -85,6 +85,8 @@ func (b *records) offset(group, topic string, partition int32, c *committed) {
 	switch {
 	case c.expires >= 0:
 		v.Version = valueOffsetExpiring
+	case c.origin != 0:
+		v.Version, v.UnknownTags = valueOffsetTopicID, c.origin.tags()
 	case c.topicID != [16]byte{}:
 		v.Version = valueOffsetTopicID
 	}

@@ -88,6 +88,7 @@ func (r shareRequests) heartbeat(c call, req *kmsg.ShareGroupHeartbeatRequest) *
 		s.ledger.retryNow()
 	}
 	s.renew(x)
+	s.ledger.claim(x.names...)
 	s.ledger.check(checkIntervals * s.timing().HeartbeatInterval)
 	s.accept(c).respond = func() kmsg.Response { return s.heartbeatResponse(x, req, deadline) }
 	return nil

@@ -149,9 +149,9 @@ func TestShareRecoveries(t *testing.T) {
 func TestShareOffsetsOfAMirror(t *testing.T) {
 	r := newShareRig(t)
 	mirrored := func(first, second int64) MirrorCommit {
-		return MirrorCommit{&kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{
+		return MirrorCommit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{
 			Topic: "b", TopicID: [16]byte{'b'}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: first}, {Partition: 1, Offset: second}},
-		}}}, true}
+		}}}, Share: true}
 	}
 	r.want(mirrored(5, -1), "had [-1 -1]")
 	r.want(mirrored(6, 2), "had [5 -1]")

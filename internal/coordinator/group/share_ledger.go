@@ -41,8 +41,9 @@ type ledger struct {
 }
 
 type ledgerTopic struct {
-	name  string
-	slots []slot // by partition
+	name   string
+	origin origin
+	slots  []slot // by partition
 }
 
 // A slot is what a ledger knows of one partition. Only status and fresh are stored.
@@ -117,7 +118,7 @@ func (l *ledger) admit(group string, topics []string, more int64) *failure {
 func (l *ledger) track(t *Topic) {
 	own, known := l.topics[t.ID]
 	if !known {
-		own = &ledgerTopic{name: t.Name}
+		own = &ledgerTopic{name: t.Name, origin: l.m.clientOrigin(t.Name)}
 		l.topics[t.ID] = own
 	}
 	for len(own.slots) < int(t.Partitions) {

@@ -70,7 +70,7 @@ func (r shareRequests) offsets(c call, req ShareOffsets) {
 	case kmsg.DescribeShareGroupOffsets:
 		s.describeOffsets(accepted, req)
 	case kmsg.AlterShareGroupOffsets:
-		s.set(share.Reset, req.Partitions, func() { accepted.finish(offsetsResponse(req.Partitions, nil)) })
+		s.reset(req.Partitions, func() { accepted.finish(offsetsResponse(req.Partitions, nil)) })
 	default:
 		named := map[[16]byte]bool{}
 		for _, p := range req.Partitions {
@@ -97,11 +97,12 @@ func (r shareRequests) openEmpty(name string, partitions []SharePartition) (*sha
 	return s, f
 }
 
-// set follows openEmpty in the same event.
-func (s *shareGroup) set(op share.Op, partitions []SharePartition, done func()) {
+// reset follows openEmpty in the same event.
+func (s *shareGroup) reset(partitions []SharePartition, done func()) {
 	for i, p := range partitions {
 		s.ledger.track(s.m.topics.byID[p.TopicID])
-		partitions[i].Op = op
+		s.ledger.claim(p.Topic)
+		partitions[i].Op = share.Reset
 	}
 	s.ledger.command(partitions, true, done)
 }
@@ -186,53 +187,6 @@ func (s *shareGroup) buryIfDeleted() {
 	s.m.bury(s.g, func(err *kerr.Error) { s.m.reply(w, s.deletionResponse(&failure{code: err})) })
 }
 
-// mirror raises start offsets. It reads them first, so that unchanged ones cost no write.
-func (r shareRequests) mirror(c call, req MirrorCommit) {
-	var partitions []SharePartition
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			partitions = append(partitions, SharePartition{Topic: t.Topic, TopicID: t.TopicID, Index: p.Partition, Start: p.Offset})
-		}
-	}
-	resp := &MirrorResponse{Stored: slices.Repeat([]int64{share.Unset}, len(partitions))}
-	response := func(f *failure) kmsg.Response {
-		if resp.InUse = f != nil && (f == errShareMembers || f.code == kerr.GroupIDNotFound); f != nil && !resp.InUse {
-			resp.ErrorCode = f.code.Code
-		}
-		return resp
-	}
-	s, f := r.openEmpty(req.Group, partitions)
-	if f == errShareMembers { // a promotion still needs to know where the group has offsets
-		s, f = r.find(req.Group)
-	}
-	if f != nil {
-		resp.Stored = nil
-		r.m.reply(c.waiter, response(f))
-		return
-	}
-	accepted := s.accept(c)
-	s.ledger.query(partitions, true, func() {
-		if !slices.Contains(s.calls, accepted) {
-			return
-		}
-		var raised []SharePartition
-		for i, p := range partitions {
-			if p.Result.Found {
-				resp.Stored[i] = p.Result.Start
-			}
-			if p.Result.Code == 0 && p.Start >= 0 && (p.Start > resp.Stored[i] || s.ledger.slot(p).status != initialized) {
-				raised = append(raised, p)
-			}
-		}
-		if _, f := r.openEmpty(req.Group, raised); f != nil {
-			accepted.finish(response(f))
-			return
-		}
-		s.ledger.trackMirrored(partitions, raised)
-		s.set(share.Advance, raised, func() { accepted.finish(response(cmp.Or(firstFailure(raised), firstFailure(partitions)))) })
-	})
-}
-
 // positions accepts a nil group.
 func (s *shareGroup) positions() (all []Position) {
 	if s == nil {
@@ -241,7 +195,7 @@ func (s *shareGroup) positions() (all []Position) {
 	subscribed := s.subscribed()
 	for _, p := range s.ledger.list(initializing, initialized) {
 		if !s.ledger.slot(p).fresh {
-			all = append(all, Position{Group: s.g.name, Topic: p.Topic, Partition: p.Index, Subscribed: subscribed[p.Topic], Share: true})
+			all = append(all, Position{Group: s.g.name, Topic: p.Topic, Partition: p.Index, Subscribed: subscribed[p.Topic], Share: true, Replaceable: !s.ledger.own(p.TopicID)})
 		}
 	}
 	return all

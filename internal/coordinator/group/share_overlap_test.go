@@ -15,9 +15,9 @@ func (r *shareRig) meanwhile(f func()) {
 }
 
 func mirroredStart(start int64) MirrorCommit {
-	return MirrorCommit{&kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{
+	return MirrorCommit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic: "b", TopicID: [16]byte{'b'}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: start}},
-	}}}, true}
+	}}}, Share: true}
 }
 
 func TestShareOverlappingJoinStopsAChange(t *testing.T) {

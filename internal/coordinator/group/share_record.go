@@ -23,6 +23,7 @@ const (
 // all of a ledger, so they are written for its tools, and this one is loaded:
 //
 //	term int64 | counter int64 | topics × { id | name | bytes: status << 1 + fresh, for each partition }
+//	| topics × origin int16, unless all are 0
 const ledgerTag = 10_000
 
 // takeUnsaved encodes what has changed, in an order that is safe to load from any prefix.
@@ -75,8 +76,10 @@ func (l *ledger) value() []byte {
 	var lists [deleting + 1][][]byte // Kafka's, by status
 	own := kbin.AppendInt64(kbin.AppendInt64(nil, int64(l.epoch.Term)), int64(l.epoch.Counter))
 	own = kbin.AppendCompactArrayLen(own, len(l.topics))
+	var origins []byte
 	for _, id := range l.ids() {
 		t := l.topics[id]
+		origins = kbin.AppendInt16(origins, int16(t.origin))
 		var indexes [deleting + 1][]int32
 		packed := make([]byte, len(t.slots))
 		for i, s := range t.slots {
@@ -94,6 +97,9 @@ func (l *ledger) value() []byte {
 				lists[status] = append(lists[status], endStruct(appendInt32s(head, list)))
 			}
 		}
+	}
+	if slices.ContainsFunc(origins, func(b byte) bool { return b != 0 }) {
+		own = append(own, origins...)
 	}
 	b := newValue()
 	for _, list := range lists[initializing:] {
@@ -140,12 +146,18 @@ func (r *reader) ledger() (l storedLedger) {
 		}
 		own := reader{src: value, flexible: true}
 		l = storedLedger{share.Epoch{Term: uint64(own.int64()), Counter: uint64(own.int64())}, map[[16]byte]*ledgerTopic{}}
+		var ordered []*ledgerTopic
 		for range own.count(18) {
 			id, t := own.uuid(), &ledgerTopic{name: own.string()}
 			for _, b := range own.bytes() {
 				t.slots = append(t.slots, slot{status: slotStatus(b >> 1 & 3), fresh: b&1 != 0})
 			}
-			l.topics[id] = t
+			l.topics[id], ordered = t, append(ordered, t)
+		}
+		if len(own.src) > 0 {
+			for _, t := range ordered {
+				t.origin = origin(own.int16())
+			}
 		}
 		r.err = own.err
 	})

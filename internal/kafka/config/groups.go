@@ -13,6 +13,9 @@ const (
 	GroupHeartbeatInterval = "consumer.heartbeat.interval.ms"
 )
 
+// MaxGroupName bounds a group's name where it becomes a key in etcd.
+const MaxGroupName = 1024
+
 const inertAssignment = "assignments are computed at once, for all changes since the last write"
 
 var groupDefs = index(slices.Concat(consumerGroupTable, shareMemberTable, shareDeliveryTable))

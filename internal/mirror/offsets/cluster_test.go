@@ -145,7 +145,7 @@ func checkShareGroups(t *testing.T, source, standby *testcluster.Cluster) {
 	}
 	differs := func(m report.Mirror) bool {
 		return slices.ContainsFunc(m.Findings, func(f report.Finding) bool {
-			return f.Subject == "queue" && strings.HasSuffix(f.Message, ": share.delivery.count.limit=3")
+			return f.Subject == "working" && f.Code == report.GroupSettingsDiffer && strings.HasSuffix(f.Message, ": share.delivery.count.limit=3")
 		})
 	}
 	const optIn = "errors.deadletterqueue.group.enable"
@@ -159,15 +159,19 @@ func checkShareGroups(t *testing.T, source, standby *testcluster.Cluster) {
 		want(group, report.GroupReady, "", 3)
 	}
 	want("taken", report.GroupWaiting, "another type", 0)
-	awaitStatus(t, standby, "the other setting", differs)
+	testwait.True(t, "the setting", func() bool { return len(clientutil.GroupConfigs(ctx, here, []string{"queue"})["queue"].Own) == 1 })
 
-	must(t, queue.Alter(ctx, here, limit, false), standby.Client(kgo.ShareGroup("working"), kgo.ConsumeTopics("a")).PollFetches(ctx).Err())
+	must(t, standby.Client(kgo.ShareGroup("working"), kgo.ConsumeTopics("a")).PollFetches(ctx).Err())
 	set("working", 5)
 	set("rewound", 1)
 	set("queue", 5)
 	want("queue", report.GroupReady, "", 5)
 	want("rewound", report.GroupAhead, "", 3)
 	want("working", report.GroupMoved, "lower than at the source", 3)
+	moved := clientutil.ConfigResource{Type: queue.Type, Name: "working"}
+	must(t, moved.Alter(ctx, there, limit, false))
+	awaitStatus(t, standby, "the other setting", differs)
+	must(t, moved.Alter(ctx, here, limit, false))
 	awaitStatus(t, standby, "equal settings", func(m report.Mirror) bool { return !differs(m) })
 	got, err := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: "a"}.Describe(ctx, here, []string{optIn})
 	if must(t, err); *got[0].Value != "true" {

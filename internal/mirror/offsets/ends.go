@@ -2,11 +2,14 @@ package offsets
 
 import (
 	"context"
+	"iter"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -22,13 +25,11 @@ type ends struct {
 
 const readUncommitted, readCommitted = 0, 1
 
-// readEnds fills in the ends of the partitions.
-func readEnds(ctx context.Context, client *kgo.Client, all map[partition]ends) {
-	var asked, open kadm.TopicsSet
-	for p := range all {
-		asked.Add(p.topic, p.index)
-	}
-	written := listEnds(ctx, client, asked, readUncommitted)
+// readEnds fills in the ends of the reachable partitions. One that fails is not asked again.
+func readEnds(ctx context.Context, client *kgo.Client, all map[partition]ends, reachable func(partition) bool) {
+	var open kadm.TopicsSet
+	written := listEnds(ctx, client, setOf(maps.Keys(all), reachable), readUncommitted)
+	asked := setOf(maps.Keys(written), reachable)
 	marked := listEnds(ctx, client, asked, readCommitted)
 	for p, stable := range marked {
 		if stable < written[p] {
@@ -46,8 +47,20 @@ func readEnds(ctx context.Context, client *kgo.Client, all map[partition]ends) {
 	}
 }
 
+func setOf(partitions iter.Seq[partition], keep func(partition) bool) (set kadm.TopicsSet) {
+	for p := range partitions {
+		if keep(p) {
+			set.Add(p.topic, p.index)
+		}
+	}
+	return set
+}
+
 // listEnds leaves out the partitions that fail.
 func listEnds(ctx context.Context, client *kgo.Client, partitions kadm.TopicsSet, isolation int8) map[partition]int64 {
+	if len(partitions) == 0 {
+		return nil
+	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = isolation
 	for topic, indexes := range partitions {
@@ -81,7 +94,9 @@ func listEnds(ctx context.Context, client *kgo.Client, partitions kadm.TopicsSet
 // wait for its end.
 func skipOngoing(ctx context.Context, client *kgo.Client, open kadm.TopicsSet, written, marked map[partition]int64) {
 	adm, ongoing := kadm.NewClient(client), map[int64]bool{}
-	listed, _ := adm.ListTransactions(ctx, nil, []string{"Ongoing"})
+	listing, cancel := dial.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	listed, _ := adm.ListTransactions(listing, nil, []string{"Ongoing"})
 	for _, t := range listed {
 		ongoing[t.ProducerID] = true
 	}
@@ -104,4 +119,19 @@ func firstUnmarked(d kadm.DescribedProducersPartition, ongoing map[int64]bool, e
 		}
 	}
 	return end
+}
+
+// findTransactions sets r.transactional, as far as the source remembers its producers.
+func (r *round) findTransactions(ctx context.Context, adm *kadm.Client) {
+	asked := setOf(maps.Keys(r.running), func(p partition) bool { return !r.local[p].Synced && r.running[p].final > 0 })
+	if len(asked) == 0 {
+		return
+	}
+	r.transactional = map[partition]bool{}
+	described, _ := adm.DescribeProducers(ctx, asked) // the next round asks again
+	described.EachProducer(func(d kadm.DescribedProducer) {
+		if d.CurrentTxnStartOffset >= 0 || d.CoordinatorEpoch >= 0 {
+			r.transactional[partition{d.Topic, d.Partition}] = true
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -21,27 +22,38 @@ var in, out = partition{"in", 0}, partition{"out", 0}
 // rig scripts the rounds of a group that reads in, which has 100 copied records, and writes out.
 type rig struct {
 	*testing.T
-	follower Follower
-	stored   int64
-	topics   map[string]cluster.Topic
-	source   kmsg.MetadataResponse
-	states   map[partition]report.State
-	failure  error
+	follower   Follower
+	stored     int64
+	topics     map[string]cluster.Topic
+	source     kmsg.MetadataResponse
+	states     map[partition]report.State
+	failure    error
+	mirror     cluster.Mirror
+	own, inUse bool
+	now        time.Time
+	adjust     func(*round)
 }
 
 func newRig(t *testing.T) *rig {
 	r := &rig{T: t, stored: unknown, topics: map[string]cluster.Topic{}, states: map[partition]report.State{}}
-	r.source.ClusterID = new("source")
+	r.source.ClusterID, r.mirror.ModRevision, r.now, r.adjust = new("source"), 1, time.Now(), func(*round) {}
 	for _, p := range []partition{in, out} {
 		id := uuid.New()
 		r.states[p] = report.Copying
 		r.topics[p.topic] = cluster.Topic{ID: uuid.NewString(), Partitions: 1, Mirror: cluster.TopicMirror{Name: "m", ClusterID: "source", TopicID: id.String(), State: cluster.TopicMirrored}}
 		r.source.Topics = append(r.source.Topics, kmsg.MetadataResponseTopic{Topic: &p.topic, TopicID: id, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)})
 	}
-	r.follower = Follower{now: time.Now, deliver: func(_ context.Context, msg message) map[string]outcome {
+	r.follower = Follower{now: func() time.Time { return r.now }, deliver: func(_ context.Context, msg message) map[string]outcome {
 		var o outcome
 		if len(msg.Commits) > 0 && len(msg.Commits[0].Offsets) > 0 {
-			o.Stored, r.stored = []int64{r.stored}, max(r.stored, msg.Commits[0].Offsets[0].Offset)
+			o = outcome{Stored: []int64{r.stored}, Own: []bool{r.own}, InUse: r.inUse}
+			switch e := msg.Commits[0].Offsets[0]; {
+			case r.inUse || e.Offset == unknown || e.Offset == r.stored:
+			case msg.Replace != 0 && e.Expected != r.stored:
+				o.Code = kerr.UnstableOffsetCommit.Code
+			case msg.Replace != 0 || e.Offset > r.stored:
+				r.stored, r.own = e.Offset, false
+			}
 		}
 		return map[string]outcome{"g": o}
 	}}
@@ -58,8 +70,8 @@ func (r *rig) edit(p partition, change func(*cluster.TopicMirror)) {
 func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent bool) Result {
 	r.Helper()
 	one := &round{
-		name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(r.topics)}, incomplete: r.failure,
-		local:  map[partition]report.Partition{in: {State: r.states[in], End: 100}, out: {State: r.states[out], End: copied}},
+		name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(r.topics), Mirrors: map[string]cluster.Mirror{"m": r.mirror}}, incomplete: r.failure,
+		local:  map[partition]report.Partition{in: {State: r.states[in], End: 100, Synced: true}, out: {State: r.states[out], End: copied, Synced: true}},
 		groups: map[string]sourceGroup{"g": {offsets: map[partition]position{in: {offset: offset}}}},
 	}
 	if err := one.classify(&r.source); err != nil {
@@ -68,6 +80,7 @@ func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent 
 	for p := range one.running {
 		one.running[p] = map[partition]ends{in: upTo(100), out: e}[p]
 	}
+	r.adjust(one)
 	got := r.follower.store(r.Context(), one)
 	if r.stored != wantStored || got.Current != wantCurrent {
 		r.Fatalf("stored %d with %+v, want %d and %v", r.stored, got, wantStored, wantCurrent)
@@ -130,14 +143,6 @@ func TestWhichPartitionsCount(t *testing.T) {
 	check(0, unknown, false, func(r *rig) { r.edit(in, func(m *cluster.TopicMirror) { m.State = cluster.TopicPromoting }) })
 }
 
-func TestTopicThatCannotBeCreated(t *testing.T) {
-	r := newRig(t)
-	delete(r.topics, out.topic)
-	r.round(7, upTo(10), 0, unknown, false)
-	r.follower.now = func() time.Time { return time.Now().Add(creationTimeout) }
-	r.round(7, upTo(10), 0, 7, true)
-}
-
 func TestPromotionWaitsForAGroupInUseWithoutOffsets(t *testing.T) {
 	r := newRig(t)
 	r.follower.deliver = func(context.Context, message) map[string]outcome {
@@ -152,8 +157,8 @@ func TestSplit(t *testing.T) {
 	check := func(commits []commit, want ...int) {
 		t.Helper()
 		var got []int
-		for i, m := range (message{Complete: true}).split(commits) {
-			if got = append(got, len(m.Commits)); m.Complete != (i == len(want)-1) {
+		for i, m := range (message{Complete: true, Replace: 1}).split(commits) {
+			if got = append(got, len(m.Commits)); m.Complete != (i == len(want)-1) || m.Replace != 1 {
 				t.Errorf("message %d: complete is %v", i, m.Complete)
 			}
 		}

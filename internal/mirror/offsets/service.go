@@ -1,15 +1,21 @@
 // Package offsets copies the offsets of consumer and share groups from a mirror's source.
 //
-//	source.go    reads the groups' offsets, and then the topics
-//	shares.go    reads share groups' start offsets, and compares their settings
-//	ends.go      reads the partitions' ends, and finds commits whose markers may be missing
-//	snapshot.go  holds offsets back until the records that were written before them are copied
-//	follower.go  one round, on the controller
-//	status.go    what operators see of a group
-//	service.go   brings offsets to their coordinators, which apply group.MirrorCommit
+//	source.go     reads the groups' offsets, and then the topics
+//	shares.go     reads share groups' start offsets and settings
+//	settings.go   decides which of those settings are copied, and reports the others
+//	ends.go       reads the partitions' ends, and finds commits whose markers may be missing
+//	snapshot.go   holds offsets back until the records that were written before them are copied
+//	waits.go      excuses first copies and offline partitions from that
+//	follower.go   one round, on the controller
+//	history.go    what earlier rounds have seen of a group
+//	inventory.go  lists the local groups
+//	leftovers.go  removes offsets that the source lacks
+//	status.go     what operators see of a group
+//	service.go    brings offsets to their coordinators, which apply group.MirrorCommit
 //
-// A Follower has no durable state. Coordinators never lower an offset, so messages may be repeated,
-// or come from a former controller.
+// A Follower has no durable state, and its messages may be repeated, or come from a former controller. A plain
+// mirror only raises offsets. In a switch and after a reversal they are replaced, so a message then names the
+// offsets that it expects, the topics' generations and the revision of the mirror's key.
 package offsets
 
 import (
@@ -29,6 +35,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
@@ -47,14 +54,19 @@ type Options struct {
 	Groups  *coordinator.Manager
 	Logger  *slog.Logger
 	Now     func() time.Time
+	Secured bool // clients are subject to ACLs
 }
 
 // A Service runs on every node.
-type Service struct{ opts Options }
+type Service struct {
+	opts Options
+	// submitting keeps a message that an older view has admitted from overtaking a later one.
+	submitting sync.Mutex
+}
 
 // New must be called before the network starts.
 func New(opts Options) *Service {
-	s := &Service{opts}
+	s := &Service{opts: opts}
 	opts.Net.Handle(peers.KindMirrorOffsets, s.handle)
 	return s
 }
@@ -66,6 +78,10 @@ type message struct {
 	// Complete says that the round has all of the source's offsets, except those of the Halted topics.
 	Complete bool            `json:"complete,omitempty"`
 	Halted   map[string]bool `json:"halted,omitempty"`
+
+	// These need featurelevel.Switches.
+	Replace int64 `json:"replace,omitempty"` // the revision of the mirror's key; 0 only raises offsets
+	List    bool  `json:"list,omitempty"`    // asks for an inventory instead
 }
 
 // commit has bytes where clients need not send UTF-8.
@@ -73,6 +89,7 @@ type commit struct {
 	Group   []byte  `json:"group"`
 	Offsets []entry `json:"offsets"`
 	Share   bool    `json:"share,omitempty"`
+	Remove  bool    `json:"remove,omitempty"`
 }
 
 type entry struct {
@@ -81,6 +98,9 @@ type entry struct {
 	Partition int32     `json:"partition"`
 	Offset    int64     `json:"offset"` // unknown only renews the stored one
 	Metadata  []byte    `json:"metadata,omitempty"`
+
+	Generation int64 `json:"generation,omitempty"`
+	Expected   int64 `json:"expected,omitempty"` // the stored offset, with Replace
 }
 
 // outcome is a group.MirrorResponse.
@@ -88,33 +108,50 @@ type outcome struct {
 	Code   int16   `json:"code,omitempty"`
 	InUse  bool    `json:"in_use,omitempty"`
 	Stored []int64 `json:"stored,omitempty"`
+	Own    []bool  `json:"own,omitempty"`
+}
+
+func outcomeOf(outcomes map[string]outcome, c commit) outcome {
+	if o, ok := outcomes[string(c.Group)]; ok {
+		return o
+	}
+	return outcome{Code: kerr.CoordinatorNotAvailable.Code}
 }
 
 func (c commit) size() int {
 	n := 2 * len(c.Group)
 	for _, e := range c.Offsets {
-		n += 128 + len(e.Topic) + 2*len(e.Metadata)
+		n += 176 + len(e.Topic) + 2*len(e.Metadata)
 	}
 	return n
+}
+
+// coordinators returns the leader of each partition of the offsets topic, or 0.
+func (s *Service) coordinators() []int32 {
+	t := s.opts.Store.View().Topics.Get(coordinator.OffsetsTopic)
+	nodes := make([]int32, t.Partitions)
+	for i := range t.Partitions {
+		leader, _ := s.opts.Leaders.Of(peers.PartitionID{TopicID: t.ID, Index: i})
+		nodes[i] = leader.Node
+	}
+	return nodes
 }
 
 // deliver sends each coordinating node its share of a round, and returns the outcomes by group.
 // Those of groups whose coordinator did not respond are missing.
 func (s *Service) deliver(ctx context.Context, all message) map[string]outcome {
-	t, ok := s.opts.Store.View().Topics.Lookup(coordinator.OffsetsTopic)
-	if !ok {
+	leaders, shares := s.coordinators(), map[int32][]commit{}
+	if len(leaders) == 0 {
 		if len(all.Commits) > 0 {
 			s.opts.Groups.Topic.Ensure()
 		}
 		return nil
 	}
-	leaders, shares := make([]int32, t.Partitions), map[int32][]commit{}
-	for i := range t.Partitions {
-		leader, _ := s.opts.Leaders.Of(peers.PartitionID{TopicID: t.ID, Index: i})
-		leaders[i], shares[leader.Node] = leader.Node, nil
+	for _, node := range leaders {
+		shares[node] = nil
 	}
 	for _, c := range all.Commits {
-		node := leaders[group.Coordinates(string(c.Group), t.Partitions)]
+		node := leaders[group.Coordinates(string(c.Group), int32(len(leaders)))]
 		shares[node] = append(shares[node], c)
 	}
 	delete(shares, 0)
@@ -124,7 +161,7 @@ func (s *Service) deliver(ctx context.Context, all message) map[string]outcome {
 	for node, share := range shares {
 		wg.Go(func() {
 			for _, msg := range all.split(share) {
-				got, err := s.send(ctx, node, msg)
+				got, err := send(ctx, s, node, msg, s.apply)
 				if err != nil {
 					s.opts.Logger.Debug("cannot send mirrored group offsets", "mirror", msg.Mirror, "node", node, "err", err)
 					return
@@ -146,7 +183,7 @@ func (m message) split(commits []commit) (all []message) {
 	from, size := 0, 0
 	for i, c := range commits {
 		if size >= maxMessageBytes || i-from == maxMessageGroups {
-			all, from, size = append(all, message{Mirror: m.Mirror, Commits: commits[from:i]}), i, 0
+			all, from, size = append(all, message{Mirror: m.Mirror, Replace: m.Replace, Commits: commits[from:i]}), i, 0
 		}
 		size += c.size()
 	}
@@ -154,20 +191,21 @@ func (m message) split(commits []commit) (all []message) {
 	return append(all, m)
 }
 
-func (s *Service) send(ctx context.Context, node int32, msg message) (outcomes []outcome, err error) {
+// send calls serve instead if the node is this one.
+func send[T any](ctx context.Context, s *Service, node int32, msg message, serve func(context.Context, message) T) (resp T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout+time.Second)
 	defer cancel()
 	if node == s.opts.Self {
-		return s.apply(ctx, msg), nil
+		return serve(ctx, msg), nil
 	}
 	body, err := json.Marshal(msg)
 	if err == nil {
 		body, err = s.opts.Net.Call(ctx, node, raftnet.Bulk, peers.KindMirrorOffsets, body)
 	}
 	if err == nil {
-		err = json.Unmarshal(body, &outcomes)
+		err = json.Unmarshal(body, &resp)
 	}
-	return outcomes, err
+	return resp, err
 }
 
 func (s *Service) handle(from int32, body []byte) ([]byte, error) {
@@ -177,6 +215,9 @@ func (s *Service) handle(from int32, body []byte) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()
+	if msg.List {
+		return json.Marshal(s.inventory(ctx, msg))
+	}
 	return json.Marshal(s.apply(ctx, msg))
 }
 
@@ -186,19 +227,24 @@ func (s *Service) apply(ctx context.Context, msg message) []outcome {
 		index int
 		outcome
 	}
+	if msg.Replace != 0 {
+		s.opts.Store.CatchUp(ctx, msg.Replace)
+	}
+	s.submitting.Lock()
 	v, outcomes, results := s.opts.Store.View(), make([]outcome, len(msg.Commits)), make(chan result, len(msg.Commits))
 	for i, c := range msg.Commits {
 		outcomes[i].Code = kerr.RequestTimedOut.Code
-		s.submit(v, msg.Mirror, c, func(resp kmsg.Response, err error) {
+		s.submit(v, msg, c, func(resp kmsg.Response, err error) {
 			o := outcome{Code: kerr.NotCoordinator.Code}
 			if r, ok := resp.(*group.MirrorResponse); ok {
-				o = outcome{r.ErrorCode, r.InUse, r.Stored}
+				o = outcome{r.ErrorCode, r.InUse, r.Stored, r.Own}
 			} else if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 				o.Code = refusal.Code
 			}
 			results <- result{i, o}
 		})
 	}
+	s.submitting.Unlock()
 	for range msg.Commits {
 		select {
 		case r := <-results:
@@ -215,19 +261,27 @@ func (s *Service) apply(ctx context.Context, msg message) []outcome {
 	return outcomes
 }
 
-func (s *Service) submit(v *cluster.View, mirror string, c commit, done coordinator.Done) {
-	req := &kmsg.OffsetCommitRequest{Group: string(c.Group)}
+func (s *Service) submit(v *cluster.View, msg message, c commit, done coordinator.Done) {
+	if m := v.Mirrors[msg.Mirror]; (msg.Replace != 0 || m.Switching()) && msg.Replace != m.ModRevision {
+		done(nil, kerr.StaleControllerEpoch)
+		return
+	}
+	req := group.MirrorCommit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{Group: string(c.Group)}, Share: c.Share, Remove: c.Remove, Mark: v.Level.Level >= featurelevel.Switches}
+	r := round{name: msg.Mirror, view: v}
 	for _, e := range c.Offsets {
-		if from := v.Topics.Get(e.Topic).Mirror; !from.Active() || from.Name != mirror {
+		if !r.mirrors(e.Topic) || v.Topics.Get(e.Topic).Mirror.Generation != e.Generation {
 			done(nil, kerr.UnknownTopicID)
 			return
+		}
+		if msg.Replace != 0 {
+			req.Expected = append(req.Expected, e.Expected)
 		}
 		p := kmsg.OffsetCommitRequestTopicPartition{Partition: e.Partition, Offset: e.Offset, Metadata: new(string(e.Metadata))}
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: e.Topic, TopicID: e.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}})
 	}
 	if t, ok := v.Topics.Lookup(coordinator.OffsetsTopic); ok {
 		if co := s.opts.Groups.Of(group.Coordinates(req.Group, t.Partitions)); co != nil {
-			co.Do(group.Client{}, group.MirrorCommit{OffsetCommitRequest: req, Share: c.Share}, done)
+			co.Do(group.Client{}, req, done)
 			return
 		}
 	}

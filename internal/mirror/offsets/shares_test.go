@@ -24,7 +24,7 @@ func TestLastKnownSettingsOfShareGroups(t *testing.T) {
 	f := func(listCode, describeCode int16, wantFindings, wantDiffering string) {
 		t.Helper()
 		r := &round{view: v, groups: groups, started: map[string]bool{"queue": true, "elsewhere": true}, incomplete: incomplete}
-		found := follower.checkShareGroups(t.Context(), testkafka.Client(t, func(req kmsg.Request, resp kmsg.Response) {
+		found, _ := follower.checkShareGroups(t.Context(), testkafka.Client(t, func(req kmsg.Request, resp kmsg.Response) {
 			switch resp := resp.(type) {
 			case *kmsg.ListConfigResourcesResponse:
 				if resp.ErrorCode = listCode; listCode == 0 {
@@ -58,9 +58,6 @@ func TestLastKnownSettingsOfShareGroups(t *testing.T) {
 	f(kerr.UnknownServerError.Code, 0, "", "new, queue")
 	groups, incomplete = nil, errors.New("down")
 	f(0, 0, "", "new, queue")
-	if got := differences(map[string]string{"consumer.session.timeout.ms": "1"}, nil, config.Brokers{}); got != nil {
-		t.Errorf("share groups do not use %v", got)
-	}
 }
 
 func TestShareGroupsWithoutOffsetsAreSkipped(t *testing.T) {

@@ -11,12 +11,8 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
-// creationTimeout is how long a snapshot waits for a local partition to exist. A topic that cannot be
-// created is an error of the mirror, and must not stop all offsets.
-const creationTimeout = time.Minute
-
 // A snapshot has the offsets of one round. They may be stored once no goal is left. Any partition may
-// have a group's output, so all groups wait for all running partitions.
+// have a group's output, so all groups wait for all running partitions that are not excused.
 type snapshot struct {
 	taken    time.Time
 	groups   map[string]sourceGroup
@@ -44,12 +40,9 @@ func newSnapshot(r *round, now time.Time) *snapshot {
 }
 
 // advance removes the goals that are reached, and reports whether none is left.
-func (s *snapshot) advance(r *round, at time.Time) bool {
+func (s *snapshot) advance(r *round) bool {
 	for p, g := range s.goals {
 		now, running := r.running[p]
-		if p.index >= r.view.Topics.Get(p.topic).Partitions && at.Sub(s.taken) >= creationTimeout {
-			running = false
-		}
 		if r.halted[p] && r.local[p].State != report.Halted {
 			continue // a broker's metadata may lack a topic for a moment
 		}
@@ -62,8 +55,7 @@ func (s *snapshot) advance(r *round, at time.Time) bool {
 			}
 		}
 		s.goals[p] = g
-		// Only a partition that is copying was checked against the source.
-		if local := r.local[p]; !running || g.end == 0 || g.end > 0 && local.State == report.Copying && local.End >= g.end {
+		if !running || r.excused[p] != "" || g.end != unknown && r.copied[p] >= g.end {
 			delete(s.goals, p)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -50,7 +49,7 @@ func TestUnreadableOffsetsMakeARoundIncomplete(t *testing.T) {
 		t.Helper()
 		for _, protocol := range []string{"consumer", "share"} {
 			r := &round{name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(newRig(t).topics)}}
-			r.readGroups(t.Context(), kadm.NewClient(testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
+			r.readGroups(t.Context(), testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
 				switch resp := resp.(type) {
 				case *kmsg.ApiVersionsResponse:
 					resp.ApiKeys[kmsg.OffsetFetch].MaxVersion = 9 // with topic names
@@ -65,7 +64,7 @@ func TestUnreadableOffsetsMakeARoundIncomplete(t *testing.T) {
 					topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{{Topic: topic, Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: offset, ErrorCode: code}}}}
 					resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: "g", ErrorCode: groupCode, Topics: topics}}
 				}
-			})))
+			}))
 			if g := r.groups["g"]; len(g.offsets) != offsets || g.hasMembers || (r.incomplete != nil) != incomplete {
 				t.Errorf("%s: %+v, %v", protocol, g, r.incomplete)
 			}
@@ -102,7 +101,7 @@ func TestReadEnds(t *testing.T) {
 				open := []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{{ProducerID: 1, CurrentTxnStartOffset: 5}}
 				resp.Topics = []kmsg.DescribeProducersResponseTopic{{Topic: in.topic, Partitions: []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: code[ongoing], ActiveProducers: open}}}}
 			}
-		}), all)
+		}), all, new(round).reachable)
 		if all[in] != want {
 			t.Errorf("got %v, want %v", all[in], want)
 		}
@@ -115,4 +114,18 @@ func TestReadEnds(t *testing.T) {
 	f(8, fails, 9, 1, ends{8, 0, 9})
 	f(fails, 8, 9, 0, upTo(unknown))
 	f(-1, 8, 9, 0, upTo(unknown))
+}
+
+func TestSilentBrokerMattersOnlyIfItMayCoordinate(t *testing.T) {
+	f := func(node int32, coordinators map[int32]leadership, incomplete bool) {
+		t.Helper()
+		r := &round{silent: map[int32]error{node: kerr.NetworkException}, coordinators: coordinators, leaders: map[partition]int32{in: node}}
+		if r.checkSilent(); (r.incomplete != nil) != incomplete || r.reachable(in) || !r.reachable(out) {
+			t.Errorf("got %+v", r)
+		}
+	}
+	f(3, map[int32]leadership{0: {node: 1}}, false)
+	f(3, map[int32]leadership{0: {node: 1}, 1: {node: 3}}, true)
+	f(3, nil, true)
+	f(-1, map[int32]leadership{0: {node: 1}}, true)
 }

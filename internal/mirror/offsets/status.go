@@ -13,36 +13,44 @@ import (
 
 // comparison sorts a group's partitions by how their local offsets relate to the source's.
 type comparison struct {
-	halted, unstable, behind, ahead []partition
-	absent                          []partition // those behind that have no local offset
-	started                         bool        // some offset is stored
+	halted, unstable, behind []partition
+	ahead, excess            []partition // higher here: those that stay, and those that have to be lowered
+	absent                   []partition // those behind that have no local offset
+	started                  bool        // some offset is stored
+	moved                    bool        // clients here have taken the group over
+	stored                   holdings
+}
+
+// exceeds reports whether a local offset is higher than the source's. No start offset can be below the log's start.
+func (r *round) exceeds(c commit, p partition, offset int64) bool {
+	return offset > r.groups[string(c.Group)].offsets[p].offset && (!c.Share || offset > r.local[p].Start)
 }
 
 func (r *round) compare(c commit, o outcome) (d comparison) {
-	stored := make(map[partition]int64, len(c.Offsets))
-	for i, e := range c.Offsets[:min(len(c.Offsets), len(o.Stored))] {
-		at := o.Stored[i]
-		if o.Code == 0 && !o.InUse {
-			at = max(at, e.Offset)
-		}
-		stored[partition{e.Topic, e.Partition}], d.started = at, d.started || at >= 0
-	}
+	overrules := r.groups[string(c.Group)].overrules
+	d.stored, d.moved = c.after(o, r.replaces()), o.InUse && !r.replaces()
 	offsets := r.groups[string(c.Group)].offsets
 	for _, p := range slices.SortedFunc(maps.Keys(offsets), partition.compare) {
 		want := offsets[p].offset
 		if end := r.running[p].final; end != unknown {
 			want = min(want, end)
 		}
-		switch at, ok := stored[p]; {
+		at := d.stored.of(p)
+		higher := r.exceeds(c, p, at.offset)
+		d.started = d.started || at.offset >= 0
+		d.moved = d.moved || at.own && (o.InUse || higher && !overrules)
+		switch {
 		case r.halted[p]:
 			d.halted = append(d.halted, p)
-		case !ok || at < want:
-			if d.behind = append(d.behind, p); !ok || at < 0 {
+		case at.offset < want:
+			if d.behind = append(d.behind, p); at.offset < 0 {
 				d.absent = append(d.absent, p)
 			}
+		case higher && r.replaces() && (!at.own || overrules && !o.InUse):
+			d.excess = append(d.excess, p)
 		case offsets[p].unstable:
 			d.unstable = append(d.unstable, p)
-		case at > offsets[p].offset:
+		case higher:
 			d.ahead = append(d.ahead, p)
 		}
 	}
@@ -50,16 +58,15 @@ func (r *round) compare(c commit, o outcome) (d comparison) {
 }
 
 // status describes a group, and returns the partitions whose last offsets have yet to arrive.
-func (r *round) status(c commit, outcomes map[string]outcome, obstacle string) (g report.Group, missing []partition) {
+func (r *round) status(c commit, o outcome, d comparison, obstacle string) (g report.Group, missing []partition) {
 	g = report.Group{Name: string(c.Group), Share: c.Share, State: report.GroupWaiting}
-	o, ok := outcomes[g.Name]
-	if !ok {
-		o.Code = kerr.CoordinatorNotAvailable.Code
-	}
-	d, hasMembers := r.compare(c, o), r.groups[g.Name].hasMembers
+	hasMembers := r.groups[g.Name].hasMembers
+	missing = slices.Concat(d.behind, d.excess, d.unstable)
 	switch {
 	case o.InUse && len(o.Stored) < len(c.Offsets):
 		g.Reason = "a group of another type has its name here: delete that group"
+	case o.InUse && (r.switching && len(missing) > 0 || len(d.excess) > 0):
+		g.State, g.Reason = report.GroupMoved, fmt.Sprintf("it has members here, so its offset in %s cannot be replaced by the source's: stop them, or wait for their sessions to expire", missing[0])
 	case o.InUse && len(d.absent) > 0: // the members may be dead ones from before a failover
 		g.State, g.Reason = report.GroupMoved, fmt.Sprintf("it has members here but no offset in %s, so a promotion waits: stop them until the group is ready", d.absent[0])
 		return g, d.absent
@@ -76,6 +83,8 @@ func (r *round) status(c commit, outcomes map[string]outcome, obstacle string) (
 		g.Reason = fmt.Sprintf("%s is halted, so its offset is not copied", d.halted[0])
 	case len(d.behind) > 0 && (!hasMembers || !d.started):
 		g.Reason = cmp.Or(obstacle, fmt.Sprintf("%s is not being copied yet", d.behind[0]))
+	case len(d.excess) > 0:
+		g.Reason = fmt.Sprintf("its offset in %s is higher here, and is being replaced", d.excess[0])
 	case len(d.ahead) > 0:
 		g.State, g.Reason = report.GroupAhead, fmt.Sprintf("its offset in %s is higher here; to use the source's offsets, delete the group here", d.ahead[0])
 	case hasMembers:
@@ -85,7 +94,16 @@ func (r *round) status(c commit, outcomes map[string]outcome, obstacle string) (
 	default:
 		g.State = report.GroupReady
 	}
-	return g, append(d.behind, d.unstable...)
+	return g, missing
+}
+
+// topicsOf returns the sorted topics of some partitions.
+func topicsOf(partitions []partition) (topics []string) {
+	for _, p := range partitions {
+		topics = append(topics, p.topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 func explain(code int16) string {
@@ -96,6 +114,8 @@ func explain(code int16) string {
 		return "its coordinator here has no room for the offsets: delete unused groups, or give the nodes more memory"
 	case kerr.GroupMaxSizeReached.Code:
 		return "this cluster has no room for another share group: delete unused groups"
+	case kerr.PolicyViolation.Code:
+		return "its start offsets cannot be lowered while dead letters wait here: give it a writable dead-letter topic here, or set that to \"\", which discards them"
 	case kerr.InvalidGroupID.Code:
 		return "its name is too long for this cluster"
 	}
@@ -109,6 +129,11 @@ func (r *round) findings() (all []report.Finding) {
 	if len(r.halted) > 0 && len(r.groups) > 0 {
 		p := slices.MinFunc(slices.Collect(maps.Keys(r.halted)), partition.compare)
 		all = append(all, warning("offsets-ignore-halted", fmt.Sprintf("group offsets do not wait for halted partitions such as %s, so an application that writes there can be ahead of its copied output; delete the local topic to copy it again", p)))
+	}
+	if len(r.excused) > 0 && len(r.groups) > 0 {
+		p := slices.MinFunc(slices.Collect(maps.Keys(r.excused)), partition.compare)
+		all = append(all, report.Finding{Severity: report.Note, Code: "offsets-ignore-partitions",
+			Message: fmt.Sprintf("group offsets do not wait for partitions such as %s, which %s; after a forced promotion, an application that writes there can be ahead of its copied output", p, r.excused[p])})
 	}
 	return all
 }

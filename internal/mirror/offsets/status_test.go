@@ -21,7 +21,8 @@ func TestGroupStatus(t *testing.T) {
 		if o != nil {
 			outcomes["g"] = *o
 		}
-		g, waits := r.status(commit{Group: []byte("g"), Offsets: []entry{{Topic: in.topic, Offset: sent}}}, outcomes, "lag")
+		c := commit{Group: []byte("g"), Offsets: []entry{{Topic: in.topic, Offset: sent}}}
+		g, waits := r.status(c, outcomeOf(outcomes, c), r.compare(c, outcomeOf(outcomes, c)), "lag")
 		if g.State != state || !strings.Contains(g.Reason, reason) || (g.Reason == "") != (reason == "") || len(waits) != missing {
 			t.Errorf("got %+v, missing %v", g, waits)
 		}

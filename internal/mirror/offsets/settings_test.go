@@ -1,0 +1,61 @@
+package offsets
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+func TestSettingsToCopy(t *testing.T) {
+	parse := func(text string) map[string]string {
+		all, names := map[string]string{}, map[string]string{"limit": config.ShareDeliveryLimit, "dlq": config.DeadLetterTopic, "consumer": config.GroupSessionTimeout}
+		for _, setting := range strings.Fields(text) {
+			name, value, _ := strings.Cut(setting, "=")
+			all[names[name]] = value
+		}
+		return all
+	}
+	v := &cluster.View{Mirrors: map[string]cluster.Mirror{"m": {Topics: []string{"dlq.*"}}}, Topics: cluster.TopicMapOf(map[string]cluster.Topic{
+		"dlq.local":    {},
+		"dlq.mirrored": {Mirror: cluster.TopicMirror{Name: "m", State: cluster.TopicMirrored}},
+		"dlq.promoted": {Mirror: cluster.TopicMirror{Name: "m", State: cluster.TopicPromoted}},
+	})}
+	v.Level.Level = featurelevel.Switches
+	var here localGroup
+	follower := Follower{mirror: "m", secured: true, list: func(context.Context, string) (map[string]localGroup, error) {
+		return map[string]localGroup{"g": here}, nil
+	}}
+	f := func(source, local, copied, want, finding string) {
+		t.Helper()
+		follower.settings = map[string]shareSettings{"g": {GroupConfig: clientutil.GroupConfig{Effective: parse(source)}, started: true, due: true}}
+		v.GroupConfigs = map[string]cluster.GroupConfig{"g": cluster.GroupConfig{Config: parse(local)}.Following("m", parse(copied))}
+		maps.Copy(v.GroupConfigs, follower.SettingsToCopy(t.Context(), v, nil))
+		if got, found := v.GroupConfigs["g"].Config, follower.CompareSettings(v, nil); !maps.Equal(got, parse(want)) || strings.TrimSuffix(codes(found), " g") != finding {
+			t.Errorf("got %v with %v", got, found)
+		}
+		if again := follower.SettingsToCopy(t.Context(), v, nil); len(again) > 0 {
+			t.Errorf("the next round writes %v", again)
+		}
+	}
+	f("limit=3 consumer=50000", "", "", "limit=3", "")
+	f("limit=5", "consumer=50000", "limit=3", "consumer=50000", "")
+	f("limit=3 dlq=dlq.mirrored", "limit=4", "", "limit=4 dlq=dlq.mirrored", report.GroupSettingsDiffer)
+	f("limit=20 dlq=dlq.later", "", "limit=3", "limit=3 dlq=dlq.later", report.GroupSettingsNotCopied)
+	for _, topic := range []string{"dlq.local", "dlq.promoted", "unselected"} {
+		f("limit=3 dlq="+topic, "", "", "limit=3", report.GroupSettingsNotCopied)
+	}
+	f("dlq=dlq.promoted", "", "dlq=dlq.promoted", "dlq=dlq.promoted", "")
+	follower.secured = false
+	f("dlq=dlq.local", "", "", "dlq=dlq.local", "")
+	here.Elsewhere = true
+	f("limit=4", "", "limit=3", "limit=3", report.GroupSettingsDiffer)
+	here.Elsewhere, v.Level.Level = false, featurelevel.ShareGroups
+	f("limit=3", "", "", "", report.GroupSettingsDiffer)
+}
