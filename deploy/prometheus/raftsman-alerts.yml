@@ -382,6 +382,25 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} in {{ $labels.job }} cannot copy everything'
           description: 'The controller cannot read the source or mirror a topic. raftsman mirror status gives the cause.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorincomplete
+      # The alerts above cover errors, and partitions that are halted or stalled.
+      - alert: RaftsmanMirrorLossStuck
+        expr: 'max by (job, mirror, kind) (raftsman_mirror_loss_stuck{kind!~"topics|unknown"} or (raftsman_mirror_loss_stuck unless on (job, mirror) (raftsman_mirror_errors > 0 or raftsman_mirror_partitions{state=~"halted|stalled"} > 0))) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A failover to mirror {{ $labels.mirror }} in {{ $labels.job }} would lose more than its lag: {{ $labels.kind }}'
+          description: 'raftsman mirror status lists the loss and its causes.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorlossstuck
+      - alert: RaftsmanMirrorSealed
+        expr: 'sum by (job, mirror) (raftsman_mirror_partitions{state="sealed"}) > 0'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} partitions of mirror {{ $labels.mirror }} in {{ $labels.job }} are still sealed'
+          description: 'A switch is unfinished, so both clusters may be read-only.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorsealed
       # A partition's count moves with its leader, so increase() would fire after elections.
       - alert: RaftsmanMirrorMissedOffsets
         expr: 'sum by (job, mirror) (raftsman_mirror_missed_offsets) - (max_over_time(sum by (job, mirror) (raftsman_mirror_missed_offsets)[30m:1m] offset 30m) or 0 * sum by (job, mirror) (raftsman_mirror_missed_offsets)) > 0'

@@ -691,6 +691,18 @@ tests:
         values: '40x55 0x14'
       - series: 'raftsman_mirror_missed_offsets{job="raftsman",instance="n2:8080",mirror="fine"}'
         values: '0x54 40x15'
+      - series: 'raftsman_mirror_loss_stuck{job="raftsman",instance="n1:8080",mirror="bad",kind="group_offsets"}'
+        values: '2x70'
+      - series: 'raftsman_mirror_loss_stuck{job="raftsman",instance="n1:8080",mirror="bad",kind="unknown"}'
+        values: '3x70'
+      - series: 'raftsman_mirror_loss_stuck{job="raftsman",instance="n1:8080",mirror="new",kind="unknown"}'
+        values: '1x70'
+      - series: 'raftsman_mirror_loss_stuck{job="raftsman",instance="n1:8080",mirror="fine",kind="group_offsets"}'
+        values: '0x67 2x2'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="bad",state="sealed"}'
+        values: '2x70'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="fine",state="sealed"}'
+        values: '0x69 2'
     promql_expr_test:
       - eval_time: 70m
         expr: count by (alertname, mirror) (ALERTS{alertstate="firing"})
@@ -706,6 +718,12 @@ tests:
           - labels: '{alertname="RaftsmanMirrorIncomplete",mirror="bad"}'
             value: 1
           - labels: '{alertname="RaftsmanMirrorMissedOffsets",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorLossStuck",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorLossStuck",mirror="new"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorSealed",mirror="bad"}'
             value: 1
           - labels: '{alertname="RaftsmanMirrorLateRecords",mirror="bad"}'
             value: 1

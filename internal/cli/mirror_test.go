@@ -85,6 +85,8 @@ func TestCommandsOfMirrors(t *testing.T) {
 	expect(exitcode.Refused, create+"guest --validate-only", "orders: the mirror's user may not read it", "disk needed unknown")
 	expect(exitcode.Refused, create+"admin --validate-only --topics *,typo", "3 topics, 4 partitions", "taken: a topic with this name exists",
 		"collides with that of topic a_b", "typo: no topic", "table: delete.retention.ms is 1000", "guest: this SCRAM user", "add --acls", "quotas are not copied")
+	expect(0, create+"admin --validate-only --exclude taken,a.*,table", "2 topics, 3 partitions")
+	expect(exitcode.Usage, create+"admin --exclude [", "--exclude")
 	expect(0, create+"admin --validate-only --topics payments", "disk needed 0")
 	expect(exitcode.Refused, create+"admin --validate-only --topics payments --config remote.storage.enable=true", "cannot be tiered")
 	expect(0, create+"admin --validate-only --topics payments --acls", "would grant access to topic a_b", "this cluster is not secured")
@@ -92,7 +94,11 @@ func TestCommandsOfMirrors(t *testing.T) {
 
 	try(mirrorCases[:5])
 	awaitStatus("", "partitions 3 copying progress 100%, 1 offset copied lag 0")
-	awaitStatus("", "groups none")
+	awaitStatus("", "failover loses nothing groups none")
+	expect(0, "mirror update old --exclude tmp-*")
+	awaitStatus("", "excluded tmp-*")
+	expect(0, "mirror update old --exclude=")
+	awaitStatus("", "pay* partitions")
 	expect(0, "mirror pause old")
 	awaitStatus("", "groups unknown")
 	awaitStatus("", "partitions 3 paused")

@@ -115,7 +115,12 @@ func (m TopicMirror) reverts(last TopicMirror) bool {
 
 // Matches reports whether the mirror's patterns select a topic. They never select an internal one.
 func (m Mirror) Matches(topic string) bool {
-	return !strings.HasPrefix(topic, "__") && matchesAny(m.Topics, topic) && (len(m.Exclude) == 0 || !matchesAny(m.Exclude, topic))
+	return !strings.HasPrefix(topic, "__") && matchesAny(m.Topics, topic) && !m.Excludes(topic)
+}
+
+// Excludes reports whether one of the mirror's exclusions covers a topic.
+func (m Mirror) Excludes(topic string) bool {
+	return len(m.Exclude) > 0 && matchesAny(m.Exclude, topic)
 }
 
 func matchesAny(patterns []string, topic string) bool {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -31,8 +32,17 @@ func (m Mirror) Validate() error {
 	return nil
 }
 
+// CanExclude returns an ErrInvalidMirror for exclusions that some nodes could not read.
+func (v *View) CanExclude(patterns []string) error {
+	if len(patterns) > 0 && v.Level.Level < featurelevel.Switches {
+		return fmt.Errorf("%w: excluding topics needs feature level %d, and the cluster is at %d: name the topics to copy instead, "+
+			"or upgrade all nodes and run raftsman cluster level --raise", ErrInvalidMirror, featurelevel.Switches, v.Level.Level)
+	}
+	return nil
+}
+
 func (m Mirror) check() error {
-	err := cmp.Or(checkList("from", m.From, checkAddress), checkList("topics", m.Topics, checkPattern))
+	err := cmp.Or(checkList("from", m.From, checkAddress), checkList("topics", m.Topics, checkPattern), checkList("exclude", m.Exclude, checkPattern))
 	if m.Promote != nil {
 		err = cmp.Or(err, checkList("promote: topics", m.Promote.Topics, checkPattern))
 	}
@@ -143,6 +153,9 @@ func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
 	}
 	next.ID, next.Refused, next.Switch = last.ID, "", last.Switch
 	if err := next.fitSwitch(last); err != nil {
+		return last, err
+	}
+	if err := v.CanExclude(next.Exclude); err != nil && !slices.Equal(last.Exclude, next.Exclude) {
 		return last, err
 	}
 	if plain := withoutUnits(next.Config); plain != nil {

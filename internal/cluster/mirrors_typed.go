@@ -60,7 +60,7 @@ func putMirror(d *draft, k parsedKey, it item) error {
 func applyMirror(value []byte, last Mirror) (m Mirror, remove bool, err error) {
 	typed := typedMirror{Mirror: last.clone()}
 	if err := parseTyped(value, &typed); err != nil {
-		return last, false, fmt.Errorf("%w (the fields are from, topics, credentials, acls, rate, config, replication_factor, paused, promote and delete)", err)
+		return last, false, fmt.Errorf("%w (the fields are from, topics, exclude, credentials, acls, rate, config, replication_factor, paused, promote and delete)", err)
 	}
 	if m = typed.Mirror; typed.Delete {
 		return last, true, nil
@@ -104,7 +104,7 @@ func canonicalMirrorField(name string, value []byte) []byte {
 		return value
 	}
 	switch text := unquoted(value); strings.ToLower(name) {
-	case "from", "topics":
+	case "from", "topics", "exclude":
 		if items := config.Items(text); len(items) > 0 { // an empty string must not select everything
 			value, _ = Encode(items) // strings always encode
 		}
@@ -148,7 +148,9 @@ func (f *Fenced) completeMirror(ctx context.Context, v *View, name string) (int6
 		if next, remove, refusal = applyMirror(put, m); refusal == nil {
 			if m, refusal = v.changeMirror(name, m, next); len(m.From) == 0 { // a new key has no value to go back to
 				next.ID, next.Promote, next.Promoted, next.Paused = m.ID, nil, false, !remove
-				m = next
+				if m = next; v.CanExclude(m.Exclude) != nil {
+					m.Exclude = nil
+				}
 			}
 		}
 	}

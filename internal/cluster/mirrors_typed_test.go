@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 var knownMirror = Mirror{ID: "M", From: []string{"h:1"}, Topics: []string{"a*"}, ClusterID: "C"}
@@ -77,4 +80,22 @@ func FuzzMirrorPut(f *testing.F) {
 			t.Fatalf("%s makes %s: %v", put, value, err)
 		}
 	})
+}
+
+func TestExclusions(t *testing.T) {
+	f := func(v *View, put, want string) {
+		t.Helper()
+		m, _, err := applyMirror([]byte(put), knownMirror)
+		if err == nil {
+			m, err = v.changeMirror("m", knownMirror, m)
+		}
+		if got := fmt.Sprint(m.Matches("a1"), m.Matches("a2"), err); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	old, current := &View{Level: Level{Level: featurelevel.Mirrors}}, &View{Level: Level{Level: featurelevel.Switches}}
+	f(current, `{"exclude":"b, *2"}`, "true false <nil>")
+	f(current, `{"exclude":["a|b"]}`, "nor a pattern")
+	f(old, `{"exclude":["a2"]}`, "needs feature level")
+	f(old, `{"exclude":[]}`, "true true <nil>")
 }

@@ -40,6 +40,7 @@ type MirrorChanged struct {
 type MirrorUpdate struct {
 	From              *[]string          `json:"from,omitempty"`
 	Topics            *[]string          `json:"topics,omitempty"`
+	Exclude           *[]string          `json:"exclude,omitempty"`
 	Credentials       *string            `json:"credentials,omitempty"`
 	ACLs              *bool              `json:"acls,omitempty"`
 	Rate              *int64             `json:"rate,omitempty"`
@@ -51,6 +52,7 @@ type MirrorUpdate struct {
 func (u MirrorUpdate) Apply(m *cluster.Mirror) {
 	assign(&m.From, u.From)
 	assign(&m.Topics, u.Topics)
+	assign(&m.Exclude, u.Exclude)
 	assign(&m.Credentials, u.Credentials)
 	assign(&m.ACLs, u.ACLs)
 	assign(&m.Rate, u.Rate)

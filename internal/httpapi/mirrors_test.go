@@ -15,10 +15,16 @@ import (
 func TestMirrorStatusHidesNames(t *testing.T) {
 	all := report.Mirror{
 		Patterns: []string{"orders", "secret.eu"},
-		Waiting:  []string{"secret.eu/0 lags", "group secret-readers waits"},
-		Summary:  report.Summary{Copied: 7},
-		Topics:   []report.Topic{{Name: "secret.eu"}, {Name: "orders"}},
-		Groups:   []report.Group{{Name: "secret-readers"}, {Name: "billing", Reason: "it waits for secret.eu."}},
+		Waiting:  []string{"secret.eu/0 lags", "group secret-readers waits", `group "a secret": behind`, "topic secret-new: missing"},
+		Exclude:  []string{"secret-tmp"},
+		Loss: report.Loss{
+			{Topics: []string{"secret-new"}, Message: "topic secret-new: collides with secret_new"},
+			{Topics: []string{"orders"}, Group: "a secret", Message: `group "a secret": behind`},
+			{Topics: []string{"orders", "secret.eu"}, Group: "billing", Message: "secret-new/0 is not created"},
+		},
+		Summary: report.Summary{Copied: 7},
+		Topics:  []report.Topic{{Name: "secret.eu"}, {Name: "orders"}},
+		Groups:  []report.Group{{Name: "secret-readers"}, {Name: "billing", Reason: "it waits for secret.eu."}},
 		Findings: []report.Finding{
 			{Subject: "secret-uncopied"},
 			{Subject: "secret-readers"},
@@ -30,7 +36,7 @@ func TestMirrorStatusHidesNames(t *testing.T) {
 	}
 	before := fmt.Sprint(all)
 	got := visibleMirror(all, func(r auth.Resource) bool { return r == auth.Topic("orders") || r == auth.Group("billing") })
-	if strings.Contains(fmt.Sprint(got), "secret") || len(got.Topics) != 1 || len(got.Groups) != 1 || len(got.Findings) != 4 || got.Copied != 7 {
+	if strings.Contains(fmt.Sprint(got), "secret") || len(got.Topics) != 1 || len(got.Groups) != 1 || len(got.Findings) != 4 || len(got.Loss) != 3 || got.Copied != 7 {
 		t.Errorf("a restricted caller sees %+v", got)
 	}
 	if got := fmt.Sprint(visibleMirror(all, func(auth.Resource) bool { return true })); got != before {

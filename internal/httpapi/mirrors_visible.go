@@ -3,6 +3,8 @@ package httpapi
 import (
 	"net/http"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -30,6 +32,13 @@ func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirro
 			m.Topics = append(m.Topics, t)
 		}
 	}
+	for _, e := range all.Loss {
+		for _, topic := range e.Topics { // it may be only at the source
+			if _, known := hidden[topic]; !known {
+				hidden[topic] = !may(auth.Topic(topic))
+			}
+		}
+	}
 	for _, g := range all.Groups {
 		if groups[g.Name] = true; may(auth.Group(g.Name)) {
 			m.Groups = append(m.Groups, g)
@@ -52,13 +61,45 @@ func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirro
 		m.Groups[i].Reason = maskNames(m.Groups[i].Reason, hidden)
 	}
 	for _, text := range all.Waiting {
-		m.Waiting = append(m.Waiting, maskNames(text, hidden))
+		m.Waiting = append(m.Waiting, maskNames(maskGroups(text, may), hidden))
 	}
 	for _, pattern := range all.Patterns {
 		m.Patterns = append(m.Patterns, maskNames(pattern, hidden))
 	}
+	m.Exclude, m.Loss = slices.Clone(all.Exclude), slices.Clone(all.Loss)
+	for i, pattern := range m.Exclude {
+		if !may(auth.Topic(pattern)) {
+			m.Exclude[i] = hiddenName
+		}
+	}
+	for i, e := range m.Loss {
+		m.Loss[i] = visibleLoss(e, hidden, may)
+	}
 	m.SourceError = maskNames(m.SourceError, hidden)
 	return m
+}
+
+// visibleLoss keeps an entry's kind and figures, so that no caller takes a loss for none.
+func visibleLoss(e report.Lost, hidden map[string]bool, may func(auth.Resource) bool) report.Lost {
+	e.Message = maskNames(e.Message, hidden)
+	if shown := slices.DeleteFunc(slices.Clone(e.Topics), func(topic string) bool { return hidden[topic] }); len(shown) < len(e.Topics) {
+		if e.Topics = append(shown, hiddenName); e.Group == "" {
+			e.Message = "a topic that you may not describe"
+		}
+	}
+	if e.Group != "" && !may(auth.Group(e.Group)) {
+		e.Group, e.Message = hiddenName, "a group that you may not describe"
+	}
+	return e
+}
+
+// maskGroups replaces a text that begins with a hidden group. Its name is quoted, because it can have any character.
+func maskGroups(text string, may func(auth.Resource) bool) string {
+	quoted, _ := strconv.QuotedPrefix(strings.TrimPrefix(text, "group ")) // Unquote fails too
+	if name, err := strconv.Unquote(quoted); err == nil && !may(auth.Group(name)) {
+		return "a group that you may not describe"
+	}
+	return text
 }
 
 func maskNames(text string, hidden map[string]bool) string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
+	"github.com/raftsman/raftsman/internal/mirror/loss"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
@@ -39,11 +40,13 @@ type follower struct {
 	client    *kgo.Client // nil after a failure, so that the credentials are read again
 	offsets   *offsets.Follower
 	still     stillness
-	changedAt time.Time // when the mirror's key last changed
+	changedAt time.Time      // when the mirror's key last changed
+	behind    []report.Group // see groupsBehind
 
 	// term.mu guards these.
 	observed   observation
 	freshUntil time.Time
+	readAt     time.Time // of observed.Reading
 	meter      meter
 	opened     map[string]int64 // see openedIn
 }
@@ -55,7 +58,11 @@ type round struct {
 	mirror cluster.Mirror
 	writer cluster.MirrorWriter
 	source source.Cluster
+	plan   plan // the latest; runRound reports its findings
+	lags   loss.Lags
 	result observation
+
+	compared, groupsUnread bool // the round has reached the groups; some could not be read
 }
 
 // run starts over whenever the mirror's key changes, and interrupts requests to the source for that.
@@ -103,7 +110,9 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 		r.result.SourceError, r.result.Waiting = err.Error(), []string{"the source cannot be read; only a forced promotion works without it"}
 		f.disconnect()
 	}
-	r.report(f.offsets.CompareSettings(r.view, f.opts.Replicas.Configs(r.view))...)
+	if !r.compared {
+		r.compareGroupSettings()
+	}
 	size := 0
 	for _, t := range r.source.Topics {
 		size += int(t.Partitions)
@@ -122,6 +131,14 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 	} else {
 		f.freshUntil = time.Now().Add(rest + freshFor)
 	}
+	if r.compared {
+		r.result.Reading, f.readAt = r.reading(), time.Now()
+		r.result.Reading.Interval = (time.Since(began) + rest).Seconds()
+	} else if last := f.observed.Reading; last != nil {
+		r.result.Reading = new(*last)
+		r.result.Reading.Interrupted = true
+	}
+	r.result.Findings = slices.Concat(r.plan.findings, r.result.Findings)
 	f.observed = r.result
 	return rest
 }
@@ -164,20 +181,24 @@ func (r *round) advance(ctx context.Context) (err error) {
 	r.syncTopics(ctx)
 	r.result.Ends = r.listEnds(ctx)
 	local := r.gather(ctx, r.view, r.name)
-	current := r.syncOffsets(ctx, local)
+	r.syncOffsets(ctx, local)
+	r.compareGroupSettings()
 	if r.mirror.Promote == nil {
 		return nil
 	}
-	return r.promoteIfComplete(ctx, local, current)
+	return r.promoteIfComplete(ctx, local)
 }
 
-// readSource also covers the mirror's topics that its patterns no longer match, because they are still copied.
+// readSource also covers the mirror's topics that it no longer selects, because they are still copied.
 func (r *round) readSource(ctx context.Context) (source.Cluster, error) {
 	m, read := r.mirror, source.Describe
-	m.Topics = slices.Clone(m.Topics)
+	m.Topics, m.Exclude = slices.Clone(m.Topics), slices.Clone(m.Exclude)
 	for _, name := range r.view.MirrorTopics(r.name) {
 		if !r.mirror.Matches(name) {
-			m.Topics = append(m.Topics, name)
+			if len(m.Topics) > 0 {
+				m.Topics = append(m.Topics, name)
+			}
+			m.Exclude = slices.DeleteFunc(m.Exclude, func(pattern string) bool { return cluster.Mirror{Exclude: []string{pattern}}.Excludes(name) })
 		}
 		if t := r.view.Topics.Get(name).Mirror; t.Active() { // the mirror may have been created again
 			m.ClusterID = cmp.Or(m.ClusterID, t.ClusterID)
@@ -190,6 +211,9 @@ func (r *round) readSource(ctx context.Context) (source.Cluster, error) {
 	if err != nil {
 		return c, err
 	}
+	c.Topics = slices.DeleteFunc(c.Topics, func(t source.Topic) bool {
+		return r.mirror.Excludes(t.Name) && r.view.Topics.Get(t.Name).Mirror.Name != r.name
+	})
 	return c, r.checkSource(c.ID, m.ClusterID)
 }
 
@@ -210,31 +234,35 @@ func (r *round) syncACLs(ctx context.Context, arriving []source.Topic) []source.
 	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.Audit)
 	if r.report(found...); err != nil {
 		r.report(finding(report.Warning, "acls-not-copied", "", "ACLs cannot be copied, so new topics wait: %v", err))
-		r.wait("ACLs cannot be copied: %v", err)
 		return nil
 	}
 	waits := map[string]bool{}
 	for _, f := range found {
-		if f.Severity != report.Error {
-			continue
-		}
-		if waits[f.Subject] = true; f.Subject != "" && r.mirror.Promote.Selects(f.Subject) {
-			r.wait("topic %s: %s", f.Subject, f.Message)
+		if f.Severity == report.Error {
+			waits[f.Subject] = true
 		}
 	}
 	return slices.DeleteFunc(arriving, func(t source.Topic) bool { return waits[""] || waits[t.Name] })
 }
 
-// syncOffsets reports whether the groups' present offsets are stored.
-func (r *round) syncOffsets(ctx context.Context, local map[string][]report.Partition) bool {
-	res, err := r.offsets.Sync(ctx, r.client, r.view, r.name, reported(local))
+func (r *round) syncOffsets(ctx context.Context, local map[string][]report.Partition) {
+	led := reported(local)
+	res, err := r.offsets.Sync(ctx, r.client, r.view, r.name, led)
 	r.result.Groups, r.result.GroupsRead = res.Groups, err == nil
 	if r.report(res.Findings...); err != nil {
 		r.report(finding(report.Warning, "offsets-not-copied", "", "group offsets cannot be copied: %v", err))
 	} else {
 		r.syncGroupSettings(ctx)
 	}
-	return err == nil && res.Current
+	if res.Unknown != "" && r.mirror.Switching() {
+		r.wait("the groups must be read again: %s", res.Unknown)
+	}
+	r.compared, r.groupsUnread = true, err != nil || res.Unknown != ""
+	r.behind, r.lags = groupsBehind(res.Groups, r.groupsUnread, r.behind), loss.LagsOf(led)
+}
+
+func (r *round) compareGroupSettings() {
+	r.report(r.offsets.CompareSettings(r.view, r.opts.Replicas.Configs(r.view))...)
 }
 
 // reported returns the partitions that have a leader.

@@ -40,10 +40,11 @@ type HealthCheck struct {
 	noOrphans time.Time                 // when a search last found none
 }
 
-// failingPart is a partition with unknown lag or, without one, a mirror whose source fails.
+// failingPart is a partition with unknown lag or, without one, a mirror whose source fails or whose loss is stuck.
 type failingPart struct {
 	mirror string
 	cluster.TopicPartition
+	loss bool
 }
 
 // Problems does not block. It must be called regularly, because it measures how long failures last.
@@ -89,7 +90,7 @@ func (r *healthRound) checkPartition(mirror string, p report.Partition) {
 	case p.State == report.Halted:
 		r.add(health.MirrorProblem{Why: health.MirrorHalted, Subject: mirror, Detail: p.Reason}, tp)
 	case p.Lag == nil:
-		if seconds, overdue := r.fails(failingPart{mirror, tp}); overdue {
+		if seconds, overdue := r.fails(failingPart{mirror: mirror, TopicPartition: tp}); overdue {
 			reason := cmp.Or(p.Reason, "the source has not responded")
 			r.add(health.MirrorProblem{Why: health.MirrorStalled, Subject: mirror, Detail: reason, Seconds: seconds}, tp)
 		}
@@ -117,6 +118,13 @@ func (r *healthRound) checkMirror(m report.Mirror) {
 			detail = subject + ": " + detail
 		}
 		r.add(health.MirrorProblem{Why: health.MirrorIncomplete, Subject: m.Name, Detail: detail})
+	}
+	// Leaders report their partitions, which works without a controller.
+	stuck := slices.IndexFunc(m.Loss, func(e report.Lost) bool { return e.Stuck && (e.Kind != report.LostUnknown || len(e.Topics) == 0) })
+	if stuck >= 0 {
+		if seconds, overdue := r.fails(failingPart{mirror: m.Name, loss: true}); overdue && sourceError == "" && len(others) == 0 {
+			r.add(health.MirrorProblem{Why: health.MirrorIncomplete, Subject: m.Name, Detail: m.Loss[stuck].Message, Seconds: seconds})
+		}
 	}
 }
 

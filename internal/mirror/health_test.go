@@ -67,6 +67,10 @@ func TestHealthOfController(t *testing.T) {
 	f("promoted", 3, "[{late m  0 3 [] 0}]")
 	m.SourceError, m.Findings = "", nil
 	f("running", 0, "[]")
+	m.Loss = report.Loss{{Lasting: true}, {Kind: report.LostUnknown, Topics: []string{"t"}, Stuck: true}, {Kind: report.LostACLs, Stuck: true, Message: "withheld"}}
+	f("running", 0, "[]")
+	f("running", 0, "[{incomplete m withheld 60 0 [] 0}]")
+	m.Loss = m.Loss[:2]
 	f("running", 0, "[]")
 }
 

@@ -112,6 +112,10 @@ func (t *term) observation(mirror string) (o observation) {
 	if f := t.followers[mirror]; f != nil {
 		o = f.observed
 		o.Fresh = o.SourceError == "" && time.Now().Before(f.freshUntil)
+		if o.Reading != nil {
+			o.Reading = new(*o.Reading)
+			o.Reading.Age = time.Since(f.readAt).Seconds()
+		}
 		o.Rate, o.Gain = f.meter.rates()
 	}
 	return o

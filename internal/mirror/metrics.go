@@ -16,13 +16,17 @@ func metricDesc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	partitionsDesc = metricDesc("partitions", "Mirrored partitions that this node leads, by state: starting, copying, stalled, paused, halted or promoted.", "state")
+	partitionsDesc = metricDesc("partitions", "Mirrored partitions that this node leads, by state: starting, copying, stalled, paused, halted, sealed or promoted.", "state")
 	lagOffsetsDesc = metricDesc("lag_offsets", "Offsets that this node has yet to copy, by phase: first_copy or following. Absent if the lag of any of its partitions is unknown.", "phase")
 	lagSecondsDesc = metricDesc("lag_seconds", "Longest time since a partition that this node leads had all of the source's records, or began its first copy. Absent if any lag is unknown.", "phase")
 	copiedDesc     = metricDesc("copied_bytes_total", "Bytes of batches that this node has copied from the source.")
 	missedDesc     = metricDesc("missed_offsets", "Offsets that the source removed before they were copied, in the partitions that this node leads.")
 	lateDesc       = metricDesc("late_offsets", "Offsets that the source has beyond the end of promoted partitions. Only the controller exports it.")
 	errorsDesc     = metricDesc("errors", "Errors in the mirror's status, such as an unreachable source or a topic that cannot be created. Only the controller exports it.")
+
+	lossDesc        = metricDesc("loss", "What a failover would lose now, by kind: records (in offsets), transactions, topics, group_offsets and group_settings (in groups), acls or unknown. Only the controller exports it.", "kind")
+	lossSecondsDesc = metricDesc("loss_seconds", "How far the oldest records or group_offsets are behind the source. Only the controller exports it.", "kind")
+	lossStuckDesc   = metricDesc("loss_stuck", "The part of raftsman_mirror_loss that a fault keeps from shrinking. Only the controller exports it.", "kind")
 )
 
 // Collector exports the metrics of a node's mirrors. It contacts nothing.
@@ -33,7 +37,7 @@ type Collector struct {
 
 // Describe implements prometheus.Collector.
 func (Collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{partitionsDesc, lagOffsetsDesc, lagSecondsDesc, copiedDesc, missedDesc, lateDesc, errorsDesc} {
+	for _, d := range []*prometheus.Desc{partitionsDesc, lagOffsetsDesc, lagSecondsDesc, copiedDesc, missedDesc, lateDesc, errorsDesc, lossDesc, lossSecondsDesc, lossStuckDesc} {
 		ch <- d
 	}
 }
@@ -60,6 +64,7 @@ func (c Collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- prometheus.MustNewConstMetric(lateDesc, prometheus.GaugeValue, late, label)
 		ch <- prometheus.MustNewConstMetric(errorsDesc, prometheus.GaugeValue, errs, label)
+		exportLoss(ch, label, mirrors)
 	}
 }
 
@@ -75,8 +80,27 @@ func byMirrorLabel[M any](sorted []M, name func(M) string) map[string][]M {
 	return all
 }
 
+func exportLoss(ch chan<- prometheus.Metric, label string, mirrors []report.Mirror) {
+	all, stuck, seconds := map[report.LossKind]int64{}, map[report.LossKind]int64{}, map[report.LossKind]float64{}
+	for _, m := range mirrors {
+		for _, e := range m.Loss {
+			all[e.Kind], seconds[e.Kind] = all[e.Kind]+e.Count, max(seconds[e.Kind], e.Seconds)
+			if e.Stuck {
+				stuck[e.Kind] += e.Count
+			}
+		}
+	}
+	for _, kind := range report.LossKinds() {
+		ch <- prometheus.MustNewConstMetric(lossDesc, prometheus.GaugeValue, float64(all[kind]), label, string(kind))
+		ch <- prometheus.MustNewConstMetric(lossStuckDesc, prometheus.GaugeValue, float64(stuck[kind]), label, string(kind))
+		if kind == report.LostRecords || kind == report.LostOffsets {
+			ch <- prometheus.MustNewConstMetric(lossSecondsDesc, prometheus.GaugeValue, seconds[kind], label, string(kind))
+		}
+	}
+}
+
 func exportStates(ch chan<- prometheus.Metric, label string, partitions []report.Partition) {
-	states := map[report.State]float64{report.Starting: 0, report.Copying: 0, report.Stalled: 0, report.Paused: 0, report.Halted: 0, report.Promoted: 0}
+	states := map[report.State]float64{report.Starting: 0, report.Copying: 0, report.Stalled: 0, report.Paused: 0, report.Halted: 0, report.Sealed: 0, report.Promoted: 0}
 	var missed int64
 	for _, p := range partitions {
 		states[p.State]++

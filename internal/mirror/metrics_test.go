@@ -20,7 +20,8 @@ func TestCollector(t *testing.T) {
 	}
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(Collector{copies, func() []report.Mirror {
-		return []report.Mirror{{Name: "known", SourceError: "refused", Summary: report.Summary{Late: 6}, Findings: []report.Finding{{Severity: report.Error}, {Severity: report.Note}}}}
+		loss := report.Loss{{Kind: report.LostOffsets, Count: 1, Seconds: 90, Stuck: true}, {Kind: report.LostOffsets, Count: 1, Seconds: 2}}
+		return []report.Mirror{{Name: "known", Loss: loss, SourceError: "refused", Summary: report.Summary{Late: 6}, Findings: []report.Finding{{Severity: report.Error}, {Severity: report.Note}}}}
 	}})
 	families, err := registry.Gather()
 	if err != nil {
@@ -52,6 +53,11 @@ func TestCollector(t *testing.T) {
 		"copied_bytes_total known":      "100",
 		"copied_bytes_total z49":        "",
 		"copied_bytes_total (others)":   "200",
+
+		"loss acls known":                  "0",
+		"loss group_offsets known":         "2",
+		"loss_stuck group_offsets known":   "1",
+		"loss_seconds group_offsets known": "90",
 	} {
 		if got[series] != want {
 			t.Errorf("%s is %q, want %q", series, got[series], want)

@@ -26,7 +26,10 @@ type planner struct {
 type plan struct {
 	create, update, unreadable []source.Topic
 	findings                   []report.Finding
+	elsewhere                  map[string]bool // another mirror has copied these from the same source
 }
+
+const topicExists = "topic-exists"
 
 // copies reports whether a mirror has created a local topic from this very topic of the source.
 func copies(local cluster.TopicMirror, mirror, clusterID string, t source.Topic) bool {
@@ -38,17 +41,26 @@ func (p planner) plan(src source.Cluster) (out plan) {
 		out.findings = append(out.findings, finding(severity, code, subject, format, args...))
 	}
 	taken, retired, skipped := map[string]string{}, p.retired(), map[string][]string{}
+	out.elsewhere = map[string]bool{}
+	leaveOut := "leave the source's behind with raftsman mirror update " + p.name + " --exclude"
+	if p.view.SwitchLevel() != nil {
+		leaveOut = "narrow the mirror's --topics"
+	}
 	for name := range p.view.Topics.All() {
 		taken[strings.ReplaceAll(name, ".", "_")] = name
 	}
 	for _, t := range src.Topics {
 		local, exists := p.view.Topics.Lookup(t.Name)
+		if local.Mirror.Active() && p.mirror.Excludes(t.Name) {
+			note(report.Warning, "topic-excluded", t.Name, "the topic was mirrored before it was excluded, so it is still copied and promoted: to end that, delete it here, which destroys the copy")
+		}
 		switch other := taken[strings.ReplaceAll(t.Name, ".", "_")]; {
 		case exists && local.Mirror.Name != p.name:
-			note(report.Error, "topic-exists", t.Name, "a local topic has this name, so the source's is not copied: delete the local topic, or narrow the mirror's patterns")
+			note(report.Error, topicExists, t.Name, "a local topic has this name, so the source's is not copied: delete the local topic, which destroys its records, or %s", leaveOut)
+			out.elsewhere[t.Name] = local.Mirror.Name != "" && copies(local.Mirror, local.Mirror.Name, src.ID, t)
 		case exists && !local.Mirror.Active(), !exists && !p.mirror.Matches(t.Name):
 		case !exists && other != "":
-			note(report.Error, "topic-collides", t.Name, "the name collides with the local topic %s ('.' and '_' count as one): delete that, or narrow the mirror's patterns", other)
+			note(report.Error, "topic-collides", t.Name, "the name collides with the local topic %s ('.' and '_' count as one): delete that, which destroys its records, or %s", other, leaveOut)
 		case !exists && retired[t.Name]:
 			note(report.Note, "topic-deleted", t.Name, "the topic was promoted and then deleted here, so it is not copied for now: remove it from the mirror's patterns or from the source")
 		case t.Err != nil:
@@ -94,7 +106,11 @@ func (p planner) retired() map[string]bool {
 func (p planner) lateTopics(src source.Cluster) (found []report.Finding) {
 	retired := p.retired()
 	for _, t := range src.Topics {
-		if _, exists := p.view.Topics.Lookup(t.Name); p.mirror.Promoted && !exists && !retired[t.Name] {
+		switch local, exists := p.view.Topics.Lookup(t.Name); {
+		case !p.mirror.Promoted, retired[t.Name], local.Mirror.Name == p.name, copies(local.Mirror, local.Mirror.Name, src.ID, t) && exists:
+		case exists:
+			found = append(found, finding(report.Warning, "late-topic", t.Name, "the local topic of this name is not this mirror's copy: save the source's records if you need them"))
+		default:
 			found = append(found, finding(report.Warning, "late-topic", t.Name, "the topic is only at the source, and the mirror is promoted: create another mirror to copy it"))
 		}
 	}

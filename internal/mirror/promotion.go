@@ -31,6 +31,7 @@ func wantedState(m cluster.Mirror, topic string) cluster.MirrorTopicState {
 func (r *round) settlePromotion(ctx context.Context) {
 	m := r.mirror
 	if m.Promote != nil && m.Promote.Force && !m.Decided() {
+		r.logLoss()
 		r.decide(ctx)
 		return
 	}
@@ -60,6 +61,15 @@ func (r *round) settlePromotion(ctx context.Context) {
 			m.Promote = nil
 		}
 		r.put(ctx, m)
+	}
+}
+
+// logLoss records what a forced promotion loses, however it was requested.
+func (r *round) logLoss() {
+	for _, status := range r.Latest() {
+		if lost := status.Loss.Where(func(e report.Lost) bool { return e.Concerns(r.mirror.Promote.Selects) }); status.Name == r.name && len(lost) > 0 {
+			r.log.Warn("forcing a promotion with a loss", "loss", lost.Brief())
+		}
 	}
 }
 
@@ -94,23 +104,19 @@ func (r *round) wait(format string, args ...any) {
 	}
 }
 
-// promoteIfComplete decides the promotion if nothing would be lost. offsetsCurrent is the result of syncOffsets.
-func (r *round) promoteIfComplete(ctx context.Context, local map[string][]report.Partition, offsetsCurrent bool) (err error) {
+// promoteIfComplete decides the promotion if nothing would be lost.
+func (r *round) promoteIfComplete(ctx context.Context, local map[string][]report.Partition) (err error) {
 	maps.DeleteFunc(local, func(topic string, _ []report.Partition) bool {
 		return !r.mirror.Promote.Selects(topic) || !r.view.Topics.Get(topic).Mirror.Active()
 	})
 	if !r.complete(local) {
 		return nil
 	}
-	if !offsetsCurrent {
-		r.wait("the groups' last offsets have not arrived; see the groups and findings in the status")
-		return nil
-	}
 	// Copying the offsets takes time, in which the source may have got topics or records.
 	if r.source, err = r.readSource(ctx); err != nil {
 		return err
 	}
-	r.waitForTopics(r.planner().plan(r.source))
+	r.plan = r.planner().plan(r.source)
 	if r.result.Ends = r.listEnds(ctx); r.complete(local) {
 		r.decide(ctx)
 	}
@@ -123,7 +129,7 @@ func (r *round) complete(selected map[string][]report.Partition) bool {
 	for topic := range selected {
 		ends[topic] = r.result.Ends[topic]
 	}
-	for _, reason := range obstacles(selected, ends) {
+	for _, reason := range r.promotionLoss(selected).Brief() {
 		r.wait("%s", reason)
 	}
 	if r.mirror.Switching() {
@@ -136,41 +142,6 @@ func (r *round) complete(selected map[string][]report.Partition) bool {
 		}
 	}
 	return len(r.result.Waiting) == 0
-}
-
-// obstacles says which partitions are not complete copies, the halted ones first.
-func obstacles(selected map[string][]report.Partition, ends source.Ends) []string {
-	var halted, others []string
-	for _, topic := range slices.Sorted(maps.Keys(selected)) {
-		for _, p := range selected[topic] {
-			list := &others
-			if p.State == report.Halted {
-				list = &halted
-			}
-			if why := obstacle(p, ends); why != "" && len(*list) < maxListed {
-				*list = append(*list, fmt.Sprintf("%s/%d %s", topic, p.Partition, why))
-			}
-		}
-	}
-	return append(halted, others...)
-}
-
-func obstacle(p report.Partition, ends source.Ends) string {
-	switch end, known := ends.Of(p.Topic, p.Partition); {
-	case p.State == report.Halted:
-		return "is halted: " + p.Reason + "; delete the local topic to copy it again, or force the promotion"
-	case p.State == report.Stalled:
-		return "is stalled: " + p.Reason
-	case p.State != report.Copying:
-		return "is " + string(p.State)
-	case !known:
-		return "has no known end at the source"
-	case p.End != end:
-		return fmt.Sprintf("ends at offset %d here and at %d at the source", p.End, end)
-	case p.OpenTransactions > 0:
-		return "has an open transaction: commit or abort it at the source, or wait for its timeout"
-	}
-	return ""
 }
 
 // stillness measures for how long a source's ends have not changed.

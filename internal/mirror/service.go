@@ -6,12 +6,13 @@
 //	planner    the local topics that the source's ones call for plan.go
 //
 // switch.go and seal.go have one cluster's part of a switch; see package switchover. recopy.go serves package recopy.
+// facts.go collects the input of package loss, for the status and for promotions.
 //
 // A promotion takes these steps. Each is in etcd before the next begins, so any controller can continue.
 //
 //  1. An operator sets Mirror.Promote.
 //  2. The selected topics become "promoting".
-//  3. The controller waits for the copy to be complete, and sets Promotion.Decided. This is one write,
+//  3. The controller waits until nothing would be lost, and sets Promotion.Decided. This is one write,
 //     which fails if the mirror's key has changed, so a resume cancels either all or nothing.
 //  4. The topics become "promoted", and their leaders open them.
 //  5. The controller removes Mirror.Promote. If that had no patterns, it sets Mirror.Promoted.

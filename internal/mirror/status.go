@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/loss"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -21,12 +22,23 @@ type observation struct {
 	Groups      []report.Group   `json:"groups,omitempty"`
 	GroupsRead  bool             `json:"groups_read,omitempty"`
 	Findings    []report.Finding `json:"findings,omitempty"`
+	Reading     *loss.Reading    `json:"reading,omitempty"` // an earlier release sends none
 	// Ends are the last known ones of paused, promoting and promoted topics.
 	Ends  source.Ends `json:"ends,omitempty"`
 	Fresh bool        `json:"fresh,omitempty"` // the source has just reported Ends
 
 	Rate *float64 `json:"rate,omitempty"` // offsets copied per second
 	Gain float64  `json:"gain,omitempty"` // by how much the lag falls per second
+}
+
+// measure adds the source's end to the report of a partition whose leader does not fetch.
+func (o observation) measure(p report.Partition) report.Partition {
+	if end, known := o.Ends.Of(p.Topic, p.Partition); known && (p.State == report.Paused || p.State == report.Promoted) && end >= p.End {
+		if p.SourceEnd = new(end); o.Fresh && p.State == report.Paused {
+			p.Lag = new(end - p.End)
+		}
+	}
+	return p
 }
 
 func finding(severity report.Severity, code, subject, format string, args ...any) report.Finding {
@@ -89,9 +101,12 @@ func activeTopics(v *cluster.View, mirror string) []string {
 // describe builds a mirror's status.
 func describe(v *cluster.View, name string, local map[string][]report.Partition, o observation, partitions bool) report.Mirror {
 	m := v.Mirrors[name]
+	if m.Sealing() || m.Dormant() { // it does not use its source
+		o.SourceError = ""
+	}
 	r := report.Mirror{
-		Name: name, From: append([]string{}, m.From...), Patterns: append([]string{}, m.Topics...), Credentials: m.Credentials, ClusterID: m.ClusterID,
-		Switch:      report.Switch{ID: m.Switch.ID, State: string(m.Switch.State), Ends: m.Switch.Ends},
+		Name: name, From: append([]string{}, m.From...), Patterns: append([]string{}, m.Topics...), Exclude: m.Exclude, Credentials: m.Credentials, ClusterID: m.ClusterID,
+		Switch:      report.Switch{ID: m.Switch.ID, State: string(m.Switch.State), Ends: m.Switch.Ends, Peer: m.Switch.Peer},
 		SourceError: o.SourceError, Summary: emptySummary(), OffsetsPerSecond: o.Rate, GroupsUnknown: !o.GroupsRead,
 		Topics: []report.Topic{}, Groups: append([]report.Group{}, o.Groups...), Findings: append(keyFindings(v, name), o.Findings...),
 	}
@@ -128,6 +143,7 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 	case o.Gain > 0 && !m.Paused:
 		r.SecondsLeft = new(float64(*r.Lag) / o.Gain)
 	}
+	r.Loss = statusLoss(v, r, local, o)
 	return r
 }
 
@@ -149,11 +165,8 @@ func keyFindings(v *cluster.View, name string) []report.Finding {
 func describeTopic(name string, m cluster.TopicMirror, local []report.Partition, o observation, partitions bool) report.Topic {
 	t := report.Topic{Name: name, State: string(m.State), Summary: emptySummary()}
 	for _, p := range local {
-		if end, known := o.Ends.Of(name, p.Partition); known && (p.State == report.Paused || p.State == report.Promoted) && end >= p.End {
-			if p.SourceEnd = &end; o.Fresh && p.State == report.Paused {
-				p.Lag = new(end - p.End)
-			}
-		}
+		p.Topic = name
+		p = o.measure(p)
 		t.States[p.State]++
 		add(&t.Summary, summarize(p))
 		if partitions || len(t.Partitions) < maxListed && (p.Reason != "" || p.Missed > 0 || p.AbortedTransactions > 0) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -57,23 +56,6 @@ func TestMeterIgnoresNewTopics(t *testing.T) {
 	if rate, gain := m.rates(); *rate != 20 || gain != 10 {
 		t.Fatalf("rate %v, gain %v", *rate, gain)
 	}
-}
-
-func TestPromotionObstacles(t *testing.T) {
-	f := func(p report.Partition, end int64, want string) {
-		t.Helper()
-		if got := obstacle(p, source.Ends{p.Topic: {end}}); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-	f(copying(5, 0), 5, "")
-	f(copying(5, 0), 6, "ends at offset 5")
-	f(copying(5, 0), 4, "ends at offset 5")
-	f(copying(0, 0), -1, "no known end")
-	f(report.Partition{State: report.Starting}, 0, "starting")
-	f(report.Partition{State: report.Stalled, Reason: "why"}, 0, "stalled: why")
-	f(report.Partition{State: report.Halted, Reason: "why"}, 0, "halted: why")
-	f(report.Partition{State: report.Copying, OpenTransactions: 1}, 0, "open transaction")
 }
 
 func TestStillness(t *testing.T) {
@@ -192,5 +174,25 @@ func TestMeterIgnoresMissingFigures(t *testing.T) {
 		if got, _ := json.Marshal([]any{rate, gain}); string(got) != step.want {
 			t.Errorf("step %d: rate and gain are %s, want %s", i, got, step.want)
 		}
+	}
+}
+
+func TestThePrimaryOfASwitchHasNoLoss(t *testing.T) {
+	for _, m := range []cluster.Mirror{
+		{ID: "M", Switch: cluster.Switch{State: cluster.SwitchSealed}},
+		{ID: "M", Switch: cluster.Switch{State: cluster.SwitchPrepared}, Promoted: true},
+	} {
+		v := viewWith(1)
+		v.Mirrors["m"] = m
+		if r := describe(v, "m", progress{"a": {{State: report.Sealed}}}, observation{SourceError: "down"}, false); r.Loss == nil || len(r.Loss) > 0 || r.SourceError != "" {
+			t.Errorf("got %+v", r)
+		}
+	}
+}
+
+func TestUnreadGroupsStayBehind(t *testing.T) {
+	read, last := []report.Group{{Name: "read"}}, []report.Group{{Name: "missing", Behind: []string{"a"}}, {Name: "read", Behind: []string{"a"}}}
+	if got := groupsBehind(read, true, last); len(got) != 1 || got[0].Name != "missing" || len(groupsBehind(read, false, last)) > 0 {
+		t.Errorf("got %+v", got)
 	}
 }

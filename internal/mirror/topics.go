@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -17,13 +16,11 @@ import (
 // in which its topics need none of that.
 func (r *round) syncTopics(ctx context.Context) {
 	p := r.planner()
-	plan := p.plan(r.source)
-	r.report(plan.findings...)
-	r.waitForTopics(plan)
-	if len(plan.update) > 0 {
-		r.update(ctx, p, plan.update)
+	r.plan = p.plan(r.source)
+	if len(r.plan.update) > 0 {
+		r.update(ctx, p, r.plan.update)
 	}
-	if protected := r.syncACLs(ctx, plan.create); len(protected) > 0 {
+	if protected := r.syncACLs(ctx, r.plan.create); len(protected) > 0 {
 		r.create(ctx, p, protected)
 	}
 }
@@ -31,14 +28,6 @@ func (r *round) syncTopics(ctx context.Context) {
 func (r *round) planner() planner {
 	r.view = r.opts.Store.View()
 	return planner{r.view, r.name, r.mirror, r.opts.Replicas.Configs(r.view), sync.OnceValue(r.view.StoreAgreed)}
-}
-
-func (r *round) waitForTopics(p plan) {
-	for _, t := range slices.Concat(p.create, p.update, p.unreadable) {
-		if r.mirror.Promote.Selects(t.Name) {
-			r.wait("topic %s does not have the source's partitions and settings yet", t.Name)
-		}
-	}
 }
 
 // create validates topics as a client's CreateTopics would, and writes them as the controller.

@@ -29,6 +29,7 @@ func (d *definition) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSliceVar(&d.given.From, "from", nil, "HOST:PORT of some of the source's brokers, with commas")
 	f.StringSliceVar(&d.given.Topics, "topics", nil, "topic names or patterns such as 'orders-*', with commas; a mirror without any copies all topics")
+	f.StringSliceVar(&d.given.Exclude, "exclude", nil, "topic names or patterns to leave out, with commas")
 	f.StringVar(&d.given.Credentials, "credentials", "", "NAME of the profile NAME.yaml on each node; see serve --mirror-credentials-dir")
 	f.BoolVar(&d.given.ACLs, "acls", false, "also copy the ACLs of topics, groups and transactional ids")
 	f.Int64Var(&d.given.Rate, "rate", 0, "bytes per second that each node copies; 0: no limit")
@@ -44,14 +45,14 @@ func (d *definition) changes(cmd *cobra.Command) (httpapi.MirrorUpdate, error) {
 	m := &d.given
 	config, err := kafkacmd.ParseTopicConfig(d.config)
 	if err == nil {
-		err = cmp.Or(checkPatterns(cmd, m.Topics), d.check())
+		err = cmp.Or(checkPatterns(cmd, m.Topics), checkSyntax("exclude", m.Exclude), d.check())
 	}
 	if err != nil {
 		return httpapi.MirrorUpdate{}, exitcode.Invalid(err)
 	}
 	return httpapi.MirrorUpdate{
 		From: ifGiven(cmd, "from", &m.From), Topics: ifGiven(cmd, "topics", &m.Topics), Credentials: ifGiven(cmd, "credentials", &m.Credentials),
-		ACLs: ifGiven(cmd, "acls", &m.ACLs), Rate: ifGiven(cmd, "rate", &m.Rate),
+		Exclude: ifGiven(cmd, "exclude", &m.Exclude), ACLs: ifGiven(cmd, "acls", &m.ACLs), Rate: ifGiven(cmd, "rate", &m.Rate),
 		ReplicationFactor: ifGiven(cmd, "replication-factor", &m.ReplicationFactor), Config: config,
 	}, nil
 }
@@ -89,8 +90,10 @@ func newUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update NAME",
 		Short: "Change a mirror's addresses, topics, credentials or rate",
-		Long: `Changes only what the flags name. --from and --topics replace their lists. New addresses
-must belong to the same source cluster. Check the result with raftsman mirror status.`,
+		Long: `Changes only what the flags name. --from, --topics and --exclude replace their lists, and
+--exclude '' excludes nothing. A topic that is already mirrored is copied until you delete it
+here. New addresses must belong to the same source cluster. Check the result with
+raftsman mirror status.`,
 		Example: `  raftsman mirror update old --rate 50MiB
   raftsman mirror update old --topics 'orders-*,payments' --acls=false`,
 		Args: oneName, ValidArgsFunction: cobra.NoFileCompletions,

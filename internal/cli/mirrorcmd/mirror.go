@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +39,9 @@ func (n *nodes) call(cmd *cobra.Command, method, route string, in, into any) err
 	err := n.Call(cmd, method, "/mirrors"+route, in, into)
 	if cmdutil.LacksRoute(err) {
 		return exitcode.With(exitcode.Refused, errors.New("these nodes are too old for mirrors: upgrade all nodes, and run raftsman cluster level --raise"))
+	}
+	if cmdutil.HasStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), `unknown field "exclude"`) {
+		return exitcode.With(exitcode.Refused, errors.New("this node is too old for --exclude: use --topics, or upgrade all nodes and run raftsman cluster level --raise"))
 	}
 	return err
 }
@@ -84,9 +88,13 @@ func checkPatterns(cmd *cobra.Command, patterns []string) error {
 	if cmd.Flags().Changed("topics") && len(patterns) == 0 {
 		return exitcode.Invalid(errors.New("--topics is empty; use '*' for all topics"))
 	}
+	return checkSyntax("topics", patterns)
+}
+
+func checkSyntax(flag string, patterns []string) error {
 	for _, pattern := range patterns {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return exitcode.Invalid(fmt.Errorf("--topics %q is invalid; use a name, or a pattern such as 'orders-*'", pattern))
+			return exitcode.Invalid(fmt.Errorf("--%s %q is invalid; use a name, or a pattern such as 'orders-*'", flag, pattern))
 		}
 	}
 	return nil

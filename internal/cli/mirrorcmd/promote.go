@@ -15,15 +15,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // staleStatus is how long a status may still show what was before a promotion.
 const staleStatus = 10 * time.Second
-
-// smallLag is a lag that producers can wait out within a usual delivery timeout.
-const smallLag = 10 * time.Second
 
 type promotion struct {
 	name    string
@@ -42,9 +41,11 @@ type outcome struct {
 	Forced              bool     `json:"forced"`
 	LastKnownLag        *int64   `json:"last_known_lag"`       // null is unknown
 	AbortedTransactions int      `json:"aborted_transactions"` // counted once in each partition
+	// Loss is what was known just before a forced promotion.
+	Loss    report.Loss `json:"loss,omitempty"`
+	Aborted []aborted   `json:"aborted,omitempty"`
 
 	writable int  // partitions
-	lagging  bool // the lag of some partition is unknown, or more than smallLag
 	refusing bool // some topic still refuses producers with an error that they do not retry
 }
 
@@ -53,13 +54,14 @@ func newPromote() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "promote NAME",
 		Short: "End the copying, and make the topics writable",
-		Long: `Waits until the source has had no new records for ten seconds, everything is copied and no
-transaction is open. Until then, raftsman mirror resume cancels the promotion; afterwards it
-is final. Returns when all partitions are writable. Clients must be restarted with this
-cluster's address. A mirror cannot stop writes to the source: revoke the permission there.
+		Long: `Waits until nothing would be lost and the source has had no new records for ten seconds.
+Until then, raftsman mirror resume cancels the promotion; afterwards it is final. Returns
+when all partitions are writable. Clients must be restarted with this cluster's address.
+A promotion does not stop writes to the source: revoke the permission there.
 
---force does not wait for the source. Records that were not copied are lost to this cluster,
-open transactions are aborted, and transactions across partitions may be incomplete.
+--force does not wait for the source, and lists what is lost: records, topics, group offsets,
+share groups' settings and ACLs. Open transactions are aborted, and transactions across
+partitions may be incomplete.
 
 Exit codes: 0 writable; 2 usage; 3 refused; 4 cancelled; 5 unfinished after --timeout or an
 interruption.`,
@@ -98,9 +100,12 @@ func (p *promotion) run(cmd *cobra.Command) error {
 		}
 	}
 	if p.wish.Force {
-		output.Warnf(cmd.ErrOrStderr(), "a forced promotion loses what was not copied, and transactions across partitions may be incomplete; last known lag: %s", number(before.LastKnownLag))
-		if err := p.confirm.Confirm(cmd, fmt.Sprintf("Permanently stop copying %s of mirror %s?", output.Plural(before.Partitions-before.writable, "partition", "partitions"), p.name)); err != nil {
+		if before, err = p.acceptLoss(cmd, before); err != nil {
 			return err
+		}
+	} else { // the controller of an earlier release does not wait for all of it
+		for _, line := range before.Loss.Where(func(e report.Lost) bool { return e.Stuck }).Brief() {
+			output.Warnf(cmd.ErrOrStderr(), "%s", textio.Printable(line))
 		}
 	}
 	if err := p.to.call(cmd, http.MethodPost, "/"+p.name+"/promote", p.wish, new(httpapi.MirrorChanged)); err != nil {
@@ -114,8 +119,11 @@ func (p *promotion) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if p.wish.Force {
-		done.LastKnownLag = cmp.Or(done.LastKnownLag, before.LastKnownLag)
+	if done.Loss = nil; p.wish.Force {
+		done.LastKnownLag, done.Loss = cmp.Or(done.LastKnownLag, before.LastKnownLag), before.Loss
+	}
+	if done.AbortedTransactions > 0 {
+		done.Aborted = p.listAborted(cmd, done.AbortedTransactions)
 	}
 	return output.Render(cmd, p.format, done, done.table)
 }
@@ -123,9 +131,9 @@ func (p *promotion) run(cmd *cobra.Command) error {
 // await waits until producers can move, says so, and waits until all partitions are writable.
 func (p *promotion) await(cmd *cobra.Command) (now outcome, err error) {
 	lastSeen := time.Now() // when the promotion was last known to be wanted
+	var m report.Mirror
 	until := func(reached func() bool) error {
 		return cmdutil.Retry(cmd, func() (err error) {
-			var m report.Mirror
 			switch m, now, err = p.look(cmd); {
 			case err != nil || reached():
 				return err
@@ -134,11 +142,14 @@ func (p *promotion) await(cmd *cobra.Command) (now outcome, err error) {
 			case time.Since(lastSeen) > staleStatus:
 				return exitcode.With(exitcode.Cancelled, fmt.Errorf("the promotion was cancelled; see raftsman mirror status %s", p.name))
 			}
-			return errors.New(cmp.Or(strings.Join(m.Waiting, "; "), fmt.Sprintf("%d of %d partitions are writable", now.writable, now.Partitions)))
+			return errors.New(cmp.Or(strings.Join(delays(m).Brief(), "; "), strings.Join(m.Waiting, "; "),
+				fmt.Sprintf("%d of %d partitions are writable", now.writable, now.Partitions)))
 		})
 	}
 	finished := func() bool { return !now.refusing && now.writable == now.Partitions }
-	if err = until(func() bool { return !now.refusing && (!now.lagging || p.wish.Force) }); err != nil || finished() {
+	// Waiting is empty until the controller has read the source for this promotion.
+	near := func() bool { return !now.refusing && (p.wish.Force || len(m.Waiting) > 0 && len(delays(m)) == 0) }
+	if err = until(func() bool { return near() || finished() }); err != nil || finished() {
 		return now, err
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "producers may now be restarted with this cluster's address; they retry until the topics are writable, within their delivery timeout")
@@ -146,18 +157,33 @@ func (p *promotion) await(cmd *cobra.Command) (now outcome, err error) {
 	return now, err
 }
 
+// delays returns the loss that could hold a promotion back for longer than producers retry. A transaction
+// whose producer has died stays open until its timeout.
+func delays(m report.Mirror) report.Loss {
+	return m.Loss.Where(func(e report.Lost) bool { return e.HoldsPromotion && (e.Lasting || e.Kind == report.LostTransactions) })
+}
+
+// selects reports whether the promotion covers a topic. One whose name is hidden may be covered.
+func (p *promotion) selects(topic string) bool {
+	return topic == health.Hidden || p.wish.Selects(topic)
+}
+
 // look reads the status. Only errors that waiting cannot cure have an exit code.
 func (p *promotion) look(cmd *cobra.Command) (m report.Mirror, o outcome, err error) {
-	if err = p.to.call(cmd, http.MethodGet, "/"+p.name, nil, &m); cmdutil.IsRefusal(err) {
+	if err = p.to.call(cmd, http.MethodGet, "/"+p.name, nil, &m); err == nil {
+		err = p.to.addLoss(cmd, &m)
+	}
+	if cmdutil.IsRefusal(err) {
 		err = exitcode.With(exitcode.Refused, err)
 	}
 	if err != nil {
 		return m, o, err
 	}
 	o = outcome{Name: p.name, Topics: []string{}, Forced: p.wish.Force, LastKnownLag: new(int64)}
+	o.Loss = m.Loss.Where(func(e report.Lost) bool { return e.Concerns(p.selects) })
 	var selected []report.Summary
 	for _, t := range m.Topics {
-		if (cluster.Mirror{Topics: p.wish.Topics}).Matches(t.Name) {
+		if p.selects(t.Name) {
 			o.Topics, selected = append(o.Topics, t.Name), append(selected, t.Summary)
 			o.refusing = o.refusing || t.State != promoting && t.State != promoted
 		}
@@ -179,7 +205,6 @@ func (o *outcome) add(s report.Summary) {
 	for _, n := range s.States {
 		o.Partitions += n
 	}
-	o.lagging = o.lagging || s.Lag == nil || *s.Lag > 0 && (s.LagSeconds == nil || *s.LagSeconds > smallLag.Seconds())
 	o.writable += s.States[report.Promoted]
 	o.AbortedTransactions += s.AbortedTransactions
 	if s.LastKnownLag == nil {
@@ -194,6 +219,10 @@ func (o outcome) table(w io.Writer) {
 	if o.Forced {
 		output.Cells(w, "last known lag", number(o.LastKnownLag)+"; the source may have had more records")
 		output.Cells(w, "aborted transactions", o.AbortedTransactions)
+	}
+	lossTable(w, o.Loss, len(o.Loss))
+	if abortedTable(w, o.Aborted); len(o.Loss)+len(o.Aborted) > 0 {
+		fmt.Fprintln(w)
 	}
 	fmt.Fprintln(w, "restart the remaining clients with this cluster's address, and revoke write permission at the source")
 }

@@ -13,35 +13,74 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 
-func TestProducersMoveOnlyWithASmallLag(t *testing.T) {
+// statusWith returns the status of an earlier release with the partition t/0.
+func statusWith(state string, p report.Partition) report.Mirror {
+	p.Topic = "t"
+	s := report.Summary{States: map[report.State]int{p.State: 1}, AbortedTransactions: p.AbortedTransactions}
+	return report.Mirror{Name: "old", State: state, Summary: s, Waiting: []string{"the source"},
+		Topics: []report.Topic{{Name: "t", State: state, Summary: s, Partitions: []report.Partition{p}}}}
+}
+
+// promoteOn returns the command's output for a node whose status changes at the third poll.
+func promoteOn(t *testing.T, before, after report.Mirror, flags ...string) (stdout, stderr string) {
+	t.Helper()
 	clitest.ClearEnv(t)
-	f := func(topicState string, lag *int64, lagSeconds float64, want bool) {
+	var polls atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.RawQuery == "" {
+			polls.Add(1)
+		}
+		m := before
+		if polls.Load() > 2 {
+			m = after
+		}
+		if err := json.NewEncoder(w).Encode(m); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer node.Close()
+	var out, errs strings.Builder
+	cmd := New()
+	cmdutil.BindProfile(cmd)
+	cmd.SetOut(&out)
+	cmd.SetErr(&errs)
+	cmd.SetArgs(append([]string{"promote", "old", "--http", node.Listener.Addr().String()}, flags...))
+	if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "1 partition writable") {
+		t.Fatalf("got %v after\n%s%s", err, &errs, &out)
+	}
+	return strings.Join(strings.Fields(out.String()), " "), errs.String()
+}
+
+func TestProducersMoveOnlyWhenThePromotionIsNear(t *testing.T) {
+	f := func(want bool, change func(*report.Mirror)) {
 		t.Helper()
-		var requests atomic.Int32
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			m := report.Mirror{State: promoting, Topics: []report.Topic{{Name: "t", State: topicState}}}
-			m.Summary = report.Summary{States: map[report.State]int{report.Copying: 1}, Lag: lag, LagSeconds: &lagSeconds}
-			if requests.Add(1) > 3 { // after a status, the promotion and another status
-				m.State, m.Topics[0].State, m.States, m.Lag = promoted, promoted, map[report.State]int{report.Promoted: 1}, new(int64)
-			}
-			if err := json.NewEncoder(w).Encode(m); err != nil {
-				t.Error(err)
-			}
-		}))
-		defer node.Close()
-		var out strings.Builder
-		cmd := New()
-		cmdutil.BindProfile(cmd)
-		cmd.SetOut(&out)
-		cmd.SetErr(&out)
-		cmd.SetArgs([]string{"promote", "old", "--http", node.Listener.Addr().String()})
-		err := cmd.ExecuteContext(t.Context())
-		if err != nil || strings.Contains(out.String(), "producers may now") != want || !strings.Contains(out.String(), "1 partition writable") {
-			t.Errorf("got %v after\n%s", err, &out)
+		m := statusWith(promoting, report.Partition{State: report.Copying, Synced: true, Lag: new(int64(5)), LagSeconds: new(1.0)})
+		change(&m)
+		if _, said := promoteOn(t, m, statusWith(promoted, report.Partition{State: report.Promoted})); strings.Contains(said, "producers may now") != want {
+			t.Errorf("got\n%s", said)
 		}
 	}
-	f(promoting, new(int64(5)), 1, true)
-	f(promoting, new(int64(5)), 600, false)
-	f(promoting, nil, 0, false)
-	f("mirrored", new(int64), 0, false)
+	f(true, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true}, {Lasting: true}} })
+	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Lasting: true}} })
+	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Kind: report.LostTransactions}} })
+	f(false, func(m *report.Mirror) { m.Loss, m.Waiting = report.Loss{}, nil })
+
+	// These nodes are of an earlier release.
+	f(true, func(*report.Mirror) {})
+	f(false, func(m *report.Mirror) { m.Topics[0].Partitions[0].LagSeconds = new(600.0) })
+	f(false, func(m *report.Mirror) { m.Topics[0].Partitions[0].Lag = nil })
+	f(false, func(m *report.Mirror) { m.Topics[0].State = "mirrored" })
+}
+
+func TestForcedPromotionListsTheLoss(t *testing.T) {
+	before := statusWith("mirrored", report.Partition{State: report.Stalled})
+	before.Loss = report.Loss{
+		{Kind: report.LostOffsets, Topics: []string{"other", "t"}, Seconds: 40, Message: "billing"},
+		{Kind: report.LostRecords, Topics: []string{"other"}, Message: "unselected"},
+	}
+	after := statusWith(promoted, report.Partition{State: report.Promoted, AbortedTransactions: 2, FirstAborted: new(int64(137))})
+	out, warned := promoteOn(t, before, after, "--force", "--yes", "--topics", "t")
+	if !strings.Contains(warned, "billing") || !strings.Contains(out, "group offsets 40s billing") || !strings.Contains(out, "t 0 2 137") || strings.Contains(out+warned, "unselected") {
+		t.Errorf("got\n%s%s", warned, out)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -24,12 +25,14 @@ func newStatus() *cobra.Command {
 		Use:     "status [NAME]",
 		Aliases: []string{"list", "ls"},
 		Short:   "Show progress, lag, and which consumer groups may move",
-		Long: `Shows one mirror, or all. Lag counts offsets, and is unknown unless the source has just
-responded. Long tables show the rows that need attention first; -o json has all of them.
+		Long: `Shows one mirror, or all, and what a failover would lose now. Lag counts offsets, and is
+unknown unless the source has just responded. Long tables show the rows that need attention
+first; -o json has all of them.
 
 Exit codes: 0 no problem, whatever the lag; 1 the source is unreachable, a partition is
-stalled, offsets were missed, or records arrived late; 2 usage; 3 a partition is halted, a
-finding is an error, or the request was refused; 5 no status is available.`,
+stalled, group offsets, settings or ACLs are stuck, offsets were missed, or records arrived
+late; 2 usage; 3 a partition is halted, a finding is an error, or the request was refused;
+5 no status is available.`,
 		Example: `  raftsman mirror status
   raftsman mirror status old --watch
   raftsman mirror status old --partitions -o json`,
@@ -50,6 +53,9 @@ finding is an error, or the request was refused; 5 no status is available.`,
 					route, value = fmt.Sprintf("/%s?partitions=%t", args[0], partitions), &list.Mirrors[0]
 				}
 				err := to.call(cmd, http.MethodGet, route, nil, value)
+				for i := 0; i < len(list.Mirrors) && err == nil; i++ {
+					err = to.addLoss(cmd, &list.Mirrors[i])
+				}
 				if err != nil && !cmdutil.IsRefusal(err) && !exitcode.Chosen(err) {
 					err = exitcode.With(exitcode.Unfinished, err)
 				}
@@ -69,7 +75,8 @@ func verdict(mirrors []report.Mirror) (err error) {
 		switch {
 		case m.States[report.Halted] > 0 || hasError(m.Findings):
 			return exitcode.With(exitcode.Broken, nil)
-		case m.SourceError != "" && m.State != promoted, m.States[report.Stalled] > 0, m.Missed > 0, m.Late > 0:
+		case m.SourceError != "" && m.State != promoted, m.States[report.Stalled] > 0, m.Missed > 0, m.Late > 0,
+			slices.ContainsFunc(m.Loss, func(e report.Lost) bool { return e.Stuck }):
 			err = exitcode.With(exitcode.Degraded, nil)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 const (
 	promoting = string(cluster.TopicPromoting)
 	promoted  = string(cluster.TopicPromoted)
+	sealed    = string(cluster.TopicSealed)
 )
 
 func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
@@ -36,13 +37,15 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 		if partitions {
 			section(w, known, len(known), []string{"TOPIC", "PARTITION", "LEADER", "STATE", "START", "END", "SOURCE-END", "LAG", "REASON"}, func(p report.Partition) {
 				behind := number(p.Lag)
-				if p.State == report.Promoted {
+				if p.State == report.Promoted || p.State == report.Sealed {
 					behind = "-"
 				}
 				output.Cells(w, p.Topic, p.Partition, p.Leader, p.State, p.Start, p.End, number(p.SourceEnd), behind, output.OrDash(p.Reason))
 			})
+			abortedTable(w, abortedIn(known))
 		}
 		groupTable(w, m.Groups)
+		lossTable(w, m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), shownProblems)
 		problemLines(w, m, known, report.Halted, fmt.Sprintf("if the cause cannot be removed, delete the local topic to copy it again, or keep what it has with raftsman mirror promote %s --topics TOPIC --force", m.Name))
 		problemLines(w, m, known, report.Stalled, "remove the cause; copying continues by itself")
 		if len(m.Findings) > 0 {
@@ -54,12 +57,19 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 
 func summaryLines(w io.Writer, m report.Mirror) {
 	linef(w, "mirror %s from %s is %s", m.Name, strings.Join(m.From, ","), m.State)
+	if text := switchState(m); text != "" {
+		output.Cells(w, "switch", text)
+	}
 	if m.SourceError != "" {
 		output.Cells(w, "source", output.Bad(m.SourceError))
 	}
 	output.Cells(w, "topics", fmt.Sprintf("%d, matching %s", len(m.Topics), cmp.Or(strings.Join(m.Patterns, ","), "*")))
+	if len(m.Exclude) > 0 {
+		output.Cells(w, "excluded", strings.Join(m.Exclude, ","))
+	}
 	output.Cells(w, "partitions", counts(m.States))
-	if m.State != promoted {
+	copies := m.State != promoted && m.State != sealed
+	if copies {
 		output.Cells(w, "progress", progress(m.Summary)+", "+output.Plural(m.Copied, "offset", "offsets")+" copied")
 		output.Cells(w, "lag", lag(m.Summary))
 		rate := unknown
@@ -68,6 +78,7 @@ func summaryLines(w io.Writer, m report.Mirror) {
 		}
 		output.Cells(w, "rate", rate)
 		output.Cells(w, "time left", seconds(m.SecondsLeft))
+		output.Cells(w, "failover loses", lossSummary(m.Loss))
 	}
 	groups := make(map[report.GroupState]int)
 	for _, g := range m.Groups {
@@ -75,7 +86,7 @@ func summaryLines(w io.Writer, m report.Mirror) {
 	}
 	if !m.GroupsUnknown {
 		output.Cells(w, "groups", counts(groups))
-	} else if m.State != promoted {
+	} else if copies {
 		output.Cells(w, "groups", unknown)
 	}
 	for _, what := range m.Waiting[:min(len(m.Waiting), shownProblems)] {
@@ -88,8 +99,21 @@ func summaryLines(w io.Writer, m report.Mirror) {
 		output.Cells(w, "late", output.Bad(output.Plural(m.Late, "offset", "offsets")+" only at the source, which promoted topics do not copy; stop the producers there"))
 	}
 	if m.AbortedTransactions > 0 {
-		output.Cells(w, "aborted", output.Plural(m.AbortedTransactions, "open transaction", "open transactions")+", by the promotion")
+		output.Cells(w, "aborted", output.Plural(m.AbortedTransactions, "open transaction", "open transactions")+", by the promotion; --partitions shows the first offsets")
 	}
+}
+
+// switchState is "" unless a switch explains the mirror's state.
+func switchState(m report.Mirror) string {
+	switch state := cluster.SwitchState(m.Switch.State); {
+	case m.State == sealed:
+		return fmt.Sprintf("writes are stopped here; on the other cluster, raftsman mirror switch %s finishes it, or undoes it with --cancel", m.Switch.Peer)
+	case m.State == promoted && (state == cluster.SwitchPrepared || state == cluster.SwitchSealed):
+		return "this cluster is the primary; the mirror keeps its settings for the next switch"
+	case state == cluster.SwitchPrepared:
+		return fmt.Sprintf("this cluster is becoming the primary; raftsman mirror switch %s finishes it, or undoes it with --cancel", m.Name)
+	}
+	return ""
 }
 
 func counts[S ~string](states map[S]int) string {
@@ -130,7 +154,7 @@ func topicTable(w io.Writer, topics []report.Topic) {
 	})
 	section(w, topics, shownRows, []string{"TOPIC", "STATE", "PARTITIONS", "PROGRESS", "LAG", "MISSED", "LATE"}, func(t report.Topic) {
 		done, behind := progress(t.Summary), lag(t.Summary)
-		if t.State == promoted {
+		if t.State == promoted || t.State == sealed {
 			done, behind = "-", "-"
 		}
 		output.Cells(w, t.Name, t.State, counts(t.States), done, behind, t.Missed, t.Late)

@@ -21,6 +21,7 @@ func TestStatusOfManyPartitionsIsShort(t *testing.T) {
 			p.State, p.Reason = report.Halted, "truncated\x1b[2J"
 		}
 		m.Topics = append(m.Topics, report.Topic{Name: p.Topic, State: "mirrored", Summary: report.Summary{States: map[report.State]int{p.State: 1}}, Partitions: []report.Partition{p}})
+		m.Loss = append(m.Loss, report.Lost{Kind: report.LostOffsets, Count: 1, Lasting: true, Message: "why"})
 		m.Groups = append(m.Groups, report.Group{Name: fmt.Sprint("g", i), State: report.GroupReady})
 		m.Findings = append(m.Findings, report.Finding{Severity: report.Note, Code: "skipped", Subject: p.Topic})
 	}
@@ -29,13 +30,14 @@ func TestStatusOfManyPartitionsIsShort(t *testing.T) {
 	if err := output.RenderTo(&out, func(w io.Writer) { statusScreen(w, []report.Mirror{m}, false) }); err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(out.String(), "\n"); lines > 70 || strings.Contains(out.String(), "\x1b") {
+	if lines := strings.Count(out.String(), "\n"); lines > 80 || strings.Contains(out.String(), "\x1b") {
 		t.Fatalf("%d lines, or a control character", lines)
 	}
 	for _, want := range []string{
 		"lag unknown (last known: 12)", "progress unknown", "rate unknown", "time left unknown", "missed 3 offsets", "late 4 offsets",
 		"t9000 mirrored 1 halted", "halted t9000/0: truncated", "delete the local topic", "stalled 9994 more",
 		"t0/0: no file (on node 3)", "g9000 waiting no", "g0 ready yes", "9995 more of the kind skipped",
+		"failover loses the last offsets of 10000 groups", "group offsets - why",
 	} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("no %q in\n%s", want, &out)
@@ -59,6 +61,8 @@ func TestStatusExitCode(t *testing.T) {
 	f(1, in(report.Stalled), in(report.Copying))
 	f(1, report.Mirror{Summary: report.Summary{Late: 1}})
 	f(1, report.Mirror{Summary: report.Summary{Missed: 1}})
+	f(0, report.Mirror{Loss: report.Loss{{Lasting: true}}})
+	f(1, report.Mirror{Loss: report.Loss{{Stuck: true}}})
 	f(3, in(report.Stalled), in(report.Halted))
 	f(3, report.Mirror{Findings: []report.Finding{{Severity: report.Error}}})
 }

@@ -54,7 +54,7 @@ func (t Target) Check(ctx context.Context, name string, m cluster.Mirror) (repor
 	if err := cmp.Or(t.View.MirrorLevel(), cluster.ValidateMirrorName(name)); err != nil {
 		return report.Preflight{}, fmt.Errorf("%w: %w", cluster.ErrInvalidMirror, err)
 	}
-	if err := m.Validate(); err != nil {
+	if err := cmp.Or(m.Validate(), t.View.CanExclude(m.Exclude)); err != nil {
 		return report.Preflight{}, err
 	}
 	if _, exists := t.View.Mirrors[name]; exists {
@@ -101,6 +101,7 @@ func (in *inspection) run(ctx context.Context) (p report.Preflight, err error) {
 	for subject, check := range map[string]func(context.Context) error{
 		"sizes": in.measure, "first batches": in.checkRecords, "groups": in.checkGroups, "transactional ids": in.checkTransactions,
 		"users": in.checkUsers, "ACLs": in.checkACLs, "quotas": in.checkQuotas, "delegation tokens": in.checkTokens,
+		"exclusions": in.checkExclusions,
 	} {
 		checks.Go(func() { in.unchecked(subject, check(ctx)) })
 	}

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -29,7 +30,11 @@ func (in *inspection) selectTopics(matching []source.Topic) {
 	}
 	for _, pattern := range patterns {
 		one := cluster.Mirror{Topics: []string{pattern}}
-		if !slices.ContainsFunc(matching, func(t source.Topic) bool { return one.Matches(t.Name) }) {
+		switch {
+		case slices.ContainsFunc(matching, func(t source.Topic) bool { return one.Matches(t.Name) }):
+		case len(in.mirror.Exclude) > 0:
+			in.addf(report.Warning, "no-match", pattern, "this selects no topic: none at the source matches it, or --exclude covers them all")
+		default:
 			in.addf(report.Warning, "no-match", pattern, "no topic at the source matches this; patterns are not regular expressions, and the mirror's user needs describe on the topics")
 		}
 	}
@@ -51,16 +56,34 @@ func (in *inspection) selectTopics(matching []source.Topic) {
 	}
 }
 
+// checkExclusions finds the patterns that exclude nothing, which may be mistyped.
+func (in *inspection) checkExclusions(ctx context.Context) error {
+	if len(in.mirror.Exclude) == 0 {
+		return nil
+	}
+	all, err := source.List(ctx, in.client, cluster.Mirror{Topics: in.mirror.Topics})
+	if err != nil {
+		return err
+	}
+	for _, pattern := range in.mirror.Exclude {
+		one := cluster.Mirror{Exclude: []string{pattern}}
+		if !slices.ContainsFunc(all.Topics, func(t source.Topic) bool { return one.Excludes(t.Name) }) {
+			in.addf(report.Warning, "no-match", pattern, "this excludes none of the selected topics; patterns are not regular expressions")
+		}
+	}
+	return nil
+}
+
 func (in *inspection) nameIsFree(t source.Topic) bool {
 	local, exists := in.View.Topics.Lookup(t.Name)
 	switch {
 	case exists && local.Mirror.Name == in.name && local.Mirror.TopicID == t.ID: // the mirror's key was lost
 	case exists:
-		in.addf(report.Error, "topic-exists", t.Name, "a topic with this name exists here, so it is not copied; delete the local topic, or narrow --topics")
+		in.addf(report.Error, "topic-exists", t.Name, "a topic with this name exists here, so it is not copied; delete the local topic, or leave it out with --exclude or --topics")
 	default:
 		err := in.View.Collision(t.Name)
 		if err != nil {
-			in.addf(report.Error, "topic-collides", t.Name, "%v; delete the local topic, or narrow --topics", err)
+			in.addf(report.Error, "topic-collides", t.Name, "%v; delete the local topic, or leave it out with --exclude or --topics", err)
 		}
 		return err == nil
 	}

@@ -1,7 +1,69 @@
 package report
 
-// Loss is what a failover would lose now.
-type Loss struct{}
+import (
+	"fmt"
+	"slices"
+)
+
+// Loss is what a failover would lose now, the worst first. Package loss computes it. It is nil only in the
+// status from a node of an earlier release.
+type Loss []Lost
+
+// Lost is one entry of a Loss.
+type Lost struct {
+	Kind   LossKind `json:"kind"`
+	Topics []string `json:"topics,omitempty"` // none: it concerns all
+	Group  string   `json:"group,omitempty"`
+	// Count is the number of offsets, of transactions, or of partitions with unknown lag. Otherwise it is 1.
+	Count   int64   `json:"count"`
+	Seconds float64 `json:"seconds,omitempty"` // how far the records or group offsets are behind
+	Message string  `json:"message"`           // names the subject, the cause and any remedy
+
+	Lasting        bool `json:"lasting,omitempty"` // it would remain some seconds after the source's clients have stopped
+	Stuck          bool `json:"stuck,omitempty"`   // a fault keeps it from shrinking, so it is also lasting
+	HoldsPromotion bool `json:"holds_promotion,omitempty"`
+}
+
+// LossKind says what would be lost.
+type LossKind string
+
+// The values of LossKind.
+const (
+	LostRecords       LossKind = "records"
+	LostTransactions  LossKind = "transactions"
+	LostTopics        LossKind = "topics" // or their latest partitions and settings
+	LostOffsets       LossKind = "group_offsets"
+	LostGroupSettings LossKind = "group_settings"
+	LostACLs          LossKind = "acls"
+	LostUnknown       LossKind = "unknown" // something could not be compared with the source
+)
+
+// LossKinds lists the values of LossKind.
+func LossKinds() []LossKind {
+	return []LossKind{LostRecords, LostTransactions, LostTopics, LostOffsets, LostGroupSettings, LostACLs, LostUnknown}
+}
+
+// Concerns reports whether the entry applies to a failover of the selected topics.
+func (e Lost) Concerns(selected func(topic string) bool) bool {
+	return len(e.Topics) == 0 || slices.ContainsFunc(e.Topics, selected)
+}
+
+// Where returns the entries that meet a condition, in a new slice.
+func (l Loss) Where(keep func(Lost) bool) Loss {
+	return slices.DeleteFunc(append(Loss{}, l...), func(e Lost) bool { return !keep(e) })
+}
 
 // Lasting describes the part that would remain some seconds after the source's clients have stopped.
-func (Loss) Lasting() []string { return nil }
+func (l Loss) Lasting() []string { return l.Where(func(e Lost) bool { return e.Lasting }).Brief() }
+
+// Brief returns the first messages, and counts the rest.
+func (l Loss) Brief() (lines []string) {
+	const shown = 8
+	for _, e := range l[:min(len(l), shown)] {
+		lines = append(lines, e.Message)
+	}
+	if len(l) > shown {
+		lines = append(lines, fmt.Sprintf("and %d more", len(l)-shown))
+	}
+	return lines
+}

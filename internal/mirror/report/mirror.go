@@ -5,6 +5,7 @@ type Mirror struct {
 	Name        string   `json:"name"`
 	From        []string `json:"from"`
 	Patterns    []string `json:"patterns"`
+	Exclude     []string `json:"exclude,omitempty"`
 	Credentials string   `json:"credentials,omitempty"`
 	ClusterID   string   `json:"source_cluster_id,omitempty"`
 	State       string   `json:"state"` // running, paused, promoting, promoted or sealed
@@ -13,8 +14,6 @@ type Mirror struct {
 	SourceError string `json:"source_error,omitempty"`
 	// Waiting says what a promotion waits for.
 	Waiting []string `json:"waiting,omitempty"`
-
-	Loss Loss `json:"loss"`
 
 	Summary
 	OffsetsPerSecond *float64 `json:"offsets_per_second"`
@@ -25,6 +24,8 @@ type Mirror struct {
 	Findings []Finding `json:"findings"`
 	// GroupsUnknown says that the source's groups were not read: it is unreachable, or the mirror is not copying.
 	GroupsUnknown bool `json:"groups_unknown,omitempty"`
+
+	Loss Loss `json:"loss"`
 }
 
 // Switch has the fields of cluster.Switch that show its progress.
@@ -32,6 +33,7 @@ type Switch struct {
 	ID    string `json:"id"`
 	State string `json:"state"`
 	Ends  string `json:"ends,omitempty"`
+	Peer  string `json:"peer,omitempty"`
 }
 
 // TopicSealed is the code of a Finding about a sealed topic that has nothing to follow.
@@ -54,7 +56,7 @@ type Summary struct {
 // Topic is the status of a topic that a mirror has created.
 type Topic struct {
 	Name  string `json:"name"`
-	State string `json:"state"` // mirrored, promoting or promoted
+	State string `json:"state"` // sealed, mirrored, promoting or promoted
 	Summary
 	// Partitions has all of them on request, and otherwise some of those that need attention.
 	Partitions []Partition `json:"partitions,omitempty"`

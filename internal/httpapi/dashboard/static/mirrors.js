@@ -12,19 +12,20 @@ import { topicLink } from "./topics.js";
  * @typedef {{topic: string, partition: number, leader: number, state: string, reason?: string}} Partition
  * @typedef {{name: string, state: string, reason?: string}} Group
  * @typedef {{severity: string, subject?: string, message: string}} Finding
- * @typedef {Summary & {from: string[], patterns: string[] | null, source_error?: string, waiting?: string[],
+ * @typedef {{kind: string, message: string, seconds?: number, lasting?: boolean, stuck?: boolean}} Lost
+ * @typedef {Summary & {from: string[], patterns: string[] | null, exclude?: string[], source_error?: string, waiting?: string[],
  *   offsets_per_second: number | null, seconds_left: number | null, topics: (Summary & {partitions?: Partition[]})[] | null,
- *   groups: Group[] | null, findings: Finding[] | null}} Mirror
+ *   groups: Group[] | null, findings: Finding[] | null, loss?: Lost[], switch?: {state: string, peer: string}}} Mirror
  */
 /**
  * @template Row
  * @typedef {import("./table.js").Column<Row>} Column
  */
 
-const pollEvery = 3000;
+const pollEvery = 3000, shownLosses = 20;
 
 /** @type {Record<string, string>} */
-const colours = { copying: "ok", ready: "ok", moved: "ok", promoted: "ok", stalled: "warn", paused: "warn", ahead: "warn", warning: "warn", halted: "bad", error: "bad" };
+const colours = { copying: "ok", ready: "ok", moved: "ok", promoted: "ok", stalled: "warn", paused: "warn", sealed: "warn", ahead: "warn", warning: "warn", halted: "bad", error: "bad" };
 
 /** @param {string} state */
 const colour = (state) => colours[state] || "info";
@@ -37,15 +38,18 @@ const partitionStates = (s) => h("span", { class: "chips" },
   Object.entries(s.partition_states || {}).map(([state, n]) => n > 0 && badge(colour(state), `${count(n)} ${state}`)));
 
 /** @param {Summary} s */
+const copiesNothing = (s) => s.state === "promoted" || s.state === "sealed";
+
+/** @param {Summary} s */
 function lag(s) {
-  if (s.state === "promoted") return "–";
+  if (copiesNothing(s)) return "–";
   if (s.lag === null) return s.last_known_lag === null ? "unknown" : `unknown (was ${count(s.last_known_lag)})`;
   return count(s.lag) + (s.lag_seconds ? ` (${span(s.lag_seconds * 1000)})` : "");
 }
 
 /** @param {Summary} s */
 function percent(s) {
-  if (s.lag === null || s.state === "promoted") return null;
+  if (s.lag === null || copiesNothing(s)) return null;
   return s.lag ? Math.floor(100 * s.copied / (s.copied + s.lag)) : 100;
 }
 
@@ -57,10 +61,41 @@ function progress(s) {
 
 /** @param {Mirror} m */
 function timeLeft(m) {
-  if (m.state === "promoted") return "–";
+  if (copiesNothing(m)) return "–";
   if (m.lag === 0) return "caught up";
   return m.seconds_left === null ? "unknown" : `about ${span(m.seconds_left * 1000)}`;
 }
+
+/** @param {Mirror} m */
+function switchState(m) {
+  if (m.state === "sealed") return `Writes are stopped here. On the other cluster, raftsman mirror switch ${m.switch?.peer} finishes or cancels the switch.`;
+  if (m.switch?.state !== "prepared" && m.switch?.state !== "sealed") return "";
+  return m.state === "promoted" ? "This cluster is the primary. The mirror keeps its settings for the next switch." : "This cluster is becoming the primary.";
+}
+
+/** @param {Lost} e */
+function lossBadge(e) {
+  const tone = e.lasting ? "warn" : "info";
+  return badge(e.stuck ? "bad" : tone, e.kind.replace("_", " "));
+}
+
+/**
+ * The worst entry of each kind.
+ * @param {Mirror} m
+ */
+const lossKinds = (m) => [...new Set(m.loss?.map((e) => e.kind))].flatMap((kind) => m.loss?.find((e) => e.kind === kind) || []);
+
+/** @param {Mirror} m */
+function lossSummary(m) {
+  if (copiesNothing(m) || !m.loss) return "–";
+  return m.loss.length ? h("span", { class: "chips" }, lossKinds(m).map(lossBadge)) : "nothing";
+}
+
+/** @param {Lost[]} loss */
+const lossItems = (loss) => [
+  ...loss.slice(0, shownLosses).map((e) => h("li", {}, h("p", {}, lossBadge(e), " ", e.message, e.seconds ? ` (${span(e.seconds * 1000)} behind)` : ""))),
+  ...(loss.length > shownLosses ? [h("li", {}, h("p", {}, `and ${count(loss.length - shownLosses)} more`))] : []),
+];
 
 /**
  * @param {Mirror} m
@@ -68,7 +103,7 @@ function timeLeft(m) {
  */
 const findings = (m) => [
   ...(m.source_error ? [{ severity: m.state === "promoted" ? "note" : "error", subject: "Source", message: m.source_error }] : []),
-  ...(m.waiting || []).map((message) => ({ severity: "waiting", subject: "Promotion", message })),
+  ...(m.waiting || []).map((message) => ({ severity: "waiting", subject: switchState(m) ? "Switch" : "Promotion", message })),
   ...(m.findings || []),
 ];
 
@@ -113,6 +148,7 @@ export function mirrors(main) {
     { title: "Source", wide: true, value: (m) => m.from.join(", ") },
     ...summaryColumns,
     { title: "Time left", class: "offsets", num: true, wide: true, value: (m) => m.seconds_left, show: timeLeft, sign: timeLeft },
+    { title: "Failover loses", wide: true, value: (m) => m.loss?.length, show: lossSummary, sign: (m) => m.state + JSON.stringify(lossKinds(m)) },
     { title: "Errors", num: true, value: errors, show: (m) => (errors(m) ? badge("bad", count(errors(m))) : "0") },
   ]));
   main.append(heading("Mirrors", freshness), h("section", { class: "card" }, table.element),
@@ -129,6 +165,7 @@ export function mirrors(main) {
 const overview = (m) => facts([
   ["State", stateBadge(m)], ["Source", m.from.join(", ")], ["Topics", m.patterns?.join(", ") || "all"], ["Partitions", partitionStates(m)],
   ["Progress", progress(m)], ["Lag in offsets", lag(m)], ["Offsets/s", rate(m.offsets_per_second)], ["Time left", timeLeft(m)],
+  ["Failover loses", lossSummary(m)], m.exclude && ["Excluded", m.exclude.join(", ")], switchState(m) && ["Switch", switchState(m)],
   m.missed && ["Missed offsets", badge("warn", count(m.missed))], m.late && ["Late offsets at the source", badge("bad", count(m.late))],
   m.aborted_transactions && ["Aborted transactions", count(m.aborted_transactions)],
 ]);
@@ -157,7 +194,8 @@ export function mirror(main, query) {
   const freshness = h("span"), about = h("section", { class: "card" }), list = h("ul", { class: "findings" }), findingsCard = card("Findings", list);
   const stoppedCard = card("Halted and stalled partitions", stopped.element, h("p", { class: "dim" },
     "Stalled partitions are retried. Delete a halted topic to copy it again, or force its promotion to keep its records. Large topics list only some partitions."));
-  const cards = [about, stoppedCard, findingsCard, card("Topics", topics.element),
+  const losses = h("ul", { class: "findings" }), lossCard = card("Lasting loss in a failover", losses);
+  const cards = [about, stoppedCard, findingsCard, lossCard, card("Topics", topics.element),
     card("Consumer groups", groups.element, h("p", { class: "dim" }, "A group can move to this cluster once it is ready."))];
   main.append(heading(`Mirror ${name}`, freshness));
   const poll = new Poll(`/mirrors/${encodeURIComponent(name)}`, null, pollEvery, (/** @type {Poll} */ p) => {
@@ -169,6 +207,9 @@ export function mirror(main, query) {
     put(about, JSON.stringify(m), () => overview(m));
     put(list, JSON.stringify(findings(m)), () => findings(m).map(findingItem));
     findingsCard.hidden = !list.children.length;
+    const lasting = (m.loss || []).filter((e) => e.lasting);
+    put(losses, JSON.stringify(lasting), () => lossItems(lasting));
+    lossCard.hidden = !lasting.length;
     stoppedCard.hidden = !partitions.length;
     stopped.set(partitions.map((each) => ({ ...each, name: `${each.topic}/${each.partition}` })));
     about.classList.toggle("stale", p.stale);

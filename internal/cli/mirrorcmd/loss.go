@@ -1,0 +1,65 @@
+package mirrorcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/mirror/loss"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// addLoss completes a status from a node of an earlier release.
+func (n *nodes) addLoss(cmd *cobra.Command, m *report.Mirror) error {
+	if m.Loss != nil {
+		return nil
+	}
+	full, err := n.withPartitions(cmd, m.Name)
+	m.Loss = loss.OfStatus(full)
+	return err
+}
+
+func (n *nodes) withPartitions(cmd *cobra.Command, name string) (m report.Mirror, err error) {
+	err = n.call(cmd, http.MethodGet, "/"+name+"?partitions=true", nil, &m)
+	return m, err
+}
+
+// lossSummary adds up each kind.
+func lossSummary(l report.Loss) string {
+	counts := map[report.LossKind]int64{}
+	for _, e := range l {
+		counts[e.Kind] += e.Count
+	}
+	var parts []string
+	add := func(kind report.LossKind, format, noun string) {
+		if n := counts[kind]; n > 0 {
+			parts = append(parts, fmt.Sprintf(format, output.Plural(n, noun, noun+"s")))
+		}
+		delete(counts, kind)
+	}
+	add(report.LostRecords, "records at %s", "offset")
+	add(report.LostTransactions, "%s", "open transaction")
+	add(report.LostTopics, "all or part of %s", "topic")
+	add(report.LostOffsets, "the last offsets of %s", "group")
+	add(report.LostGroupSettings, "the settings of %s", "share group")
+	add(report.LostACLs, "ACLs (%s)", "finding")
+	if len(counts) > 0 {
+		parts = append(parts, "an unknown amount")
+	}
+	return cmp.Or(strings.Join(parts, ", "), "nothing")
+}
+
+func lossTable(w io.Writer, l report.Loss, limit int) {
+	section(w, l, limit, []string{"LOSS", "BEHIND", "DETAIL"}, func(e report.Lost) {
+		behind := "-"
+		if e.Seconds > 0 {
+			behind = seconds(&e.Seconds)
+		}
+		output.Cells(w, strings.ReplaceAll(string(e.Kind), "_", " "), behind, e.Message)
+	})
+}

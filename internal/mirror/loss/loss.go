@@ -1,0 +1,142 @@
+// Package loss says what a failover to a mirror would lose now. It is pure. ADR 65 lists its users.
+package loss
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/mirror/acls"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// briefSeconds is a delay that producers can wait out within a usual delivery timeout.
+const briefSeconds = 10
+
+// SourceUnreadable is the usual value of Facts.Fault.
+const SourceUnreadable = "the source cannot be read"
+
+// Facts are what is known about a mirror.
+type Facts struct {
+	Partitions iter.Seq[report.Partition] // all, with those of a topic together
+	Reading    *Reading                   // nil if the controller has none
+	// Fault says what keeps the controller from following the source, or is "".
+	Fault  string
+	Paused bool
+	// Promoted selects the topics that have nothing more to lose.
+	Promoted func(topic string) bool
+	// Promoting selects the topics of the waiting promotion. It is nil if there is none.
+	Promoting func(topic string) bool
+}
+
+// A Reading is the controller's last comparison of topics, groups and ACLs. It outlives the source.
+type Reading struct {
+	Pending      []string         `json:"pending,omitempty"` // topics that are missing here, or lack partitions or settings
+	Groups       []report.Group   `json:"groups,omitempty"`  // see Affected
+	GroupsUnread bool             `json:"groups_unread,omitempty"`
+	Findings     []report.Finding `json:"findings,omitempty"`
+	Lags         Lags             `json:"lags"` // when the groups were read
+
+	Age      float64 `json:"age"`      // in seconds
+	Interval float64 `json:"interval"` // the expected seconds between readings
+	// Interrupted says that a later round made no comparison, for example in a pause.
+	Interrupted bool `json:"interrupted,omitempty"`
+
+	coarse bool // an earlier release does not say how far groups are behind
+}
+
+// Assess returns the loss, which is never nil. What could not be checked is part of it.
+func Assess(f Facts) report.Loss {
+	records := assessRecords(f)
+	all := slices.Concat(unread(f), records.loss())
+	if r := f.Reading; r != nil {
+		all = slices.Concat(all, r.metadata(), r.offsets(records.lasting))
+	}
+	all = all.Where(func(e report.Lost) bool { return e.Concerns(func(topic string) bool { return !f.Promoted(topic) }) })
+	for i := range all {
+		e := &all[i]
+		e.Count, e.Lasting, e.Stuck = max(e.Count, 1), e.Lasting || e.Stuck, e.Stuck && !f.Paused
+		e.HoldsPromotion = f.Promoting != nil && e.Concerns(f.Promoting)
+	}
+	if f.Reading != nil {
+		all = append(all, f.Reading.takenOver()...)
+	}
+	slices.SortStableFunc(all, func(a, b report.Lost) int { return rank(a) - rank(b) })
+	return all
+}
+
+// rank keeps what is known from drowning among the partitions of a lost source.
+func rank(e report.Lost) int {
+	switch {
+	case e.Kind == report.LostUnknown && len(e.Topics) > 0:
+		return 2
+	case e.Stuck:
+		return 0
+	case e.Lasting:
+		return 1
+	}
+	return 3
+}
+
+// unread says why the reading may lack something.
+func unread(f Facts) report.Loss {
+	r, e := f.Reading, report.Lost{Kind: report.LostUnknown, Lasting: true}
+	rest := ", so its topics, groups and ACLs are not compared"
+	if r != nil {
+		rest = fmt.Sprintf("; its topics, groups and ACLs were last compared %.0f s ago", r.Age)
+	}
+	switch {
+	case f.Paused:
+		e.Message = "the mirror is paused" + rest
+	case f.Fault != "":
+		e.Message, e.Stuck = f.Fault+rest, true
+	case r == nil:
+		e.Message = "no controller has reported on the source" + rest
+	case r.Interrupted:
+		e.Message = "the source is being read again" + rest
+	case r.Age > r.allowance():
+		e.Message, e.Stuck = "reading the source takes too long"+rest, true
+	case r.GroupsUnread:
+		e.Message, e.Stuck = "some of the source's groups cannot be read; see raftsman mirror status", true
+	case r.coarse:
+		e.Message, e.Lasting = "an earlier release does not say how far the offsets of running groups are behind: upgrade all nodes", false
+	default:
+		return nil
+	}
+	return report.Loss{e}
+}
+
+// allowance is the age in seconds that polling alone can explain.
+func (r *Reading) allowance() float64 { return briefSeconds + 3*r.Interval }
+
+// metadata returns the topics, settings and ACLs that are missing.
+func (r *Reading) metadata() (all report.Loss) {
+	explained := map[string]bool{}
+	for _, f := range r.Findings {
+		e := report.Lost{Kind: report.LostTopics, Message: f.Message, Stuck: true}
+		switch {
+		case f.Code == report.GroupSettingsNotCopied:
+			if e.Kind, e.Group = report.LostGroupSettings, f.Subject; e.Group != "" {
+				e.Message = fmt.Sprintf("group %q: %s", f.Subject, f.Message)
+			}
+		case acls.IsLoss(f):
+			e.Kind = report.LostACLs
+		case f.Severity != report.Error || f.Subject == "":
+			continue
+		}
+		if f.Subject != "" && (e.Kind == report.LostTopics || strings.HasPrefix(f.Code, "topic-")) {
+			e.Topics, e.Message = []string{f.Subject}, fmt.Sprintf("topic %s: %s", f.Subject, f.Message)
+		}
+		if all = append(all, e); e.Kind == report.LostTopics {
+			explained[f.Subject] = true
+		}
+	}
+	for _, topic := range r.Pending {
+		if !explained[topic] {
+			all = append(all, report.Lost{Kind: report.LostTopics, Topics: []string{topic}, Lasting: true,
+				Message: fmt.Sprintf("topic %s does not have the source's partitions and settings yet", topic)})
+		}
+	}
+	return all
+}
