@@ -13,10 +13,11 @@ import (
 // A client learns that a switch has refused a part of its transaction only once the rest cannot commit.
 // Until then it is asked to retry.
 
-// vetoRefusedBatch wraps the callback of a transactional write.
+// vetoRefusedBatch wraps the callback of a transactional write. It does not ask whether the partition is still
+// sealed or mirrored, because that may have ended since the refusal.
 func (l localPartition) vetoRefusedBatch(w kafka.Write, done func(kafka.AppendResult)) func(kafka.AppendResult) {
 	return func(r kafka.AppendResult) {
-		if !errors.Is(r.Err, kerr.PolicyViolation) || !l.switched() {
+		if !errors.Is(r.Err, kerr.PolicyViolation) || l.p.Mirror().Generation() == 0 {
 			done(r)
 			return
 		}
@@ -27,11 +28,6 @@ func (l localPartition) vetoRefusedBatch(w kafka.Write, done func(kafka.AppendRe
 			done(r)
 		})
 	}
-}
-
-// switched reports whether a switch has ever sealed the partition.
-func (l localPartition) switched() bool {
-	return l.transactions.Store.View().Topics.Get(l.p.Topic()).Mirror.Generation > 0
 }
 
 // vetoRefusedOffsets wraps the callback of a group.TxnCommit.
