@@ -35,7 +35,7 @@ func TestStatusOfManyPartitionsIsShort(t *testing.T) {
 	}
 	for _, want := range []string{
 		"lag unknown (last known: 12)", "progress unknown", "rate unknown", "time left unknown", "missed 3 offsets", "late 4 offsets",
-		"t9000 mirrored 1 halted", "halted t9000/0: truncated", "delete the local topic", "stalled 9994 more",
+		"t9000 mirrored 1 halted", "halted t9000/0: truncated", "raftsman mirror recopy", "stalled 9994 more",
 		"t0/0: no file (on node 3)", "g9000 waiting no", "g0 ready yes", "9995 more of the kind skipped",
 		"failover loses the last offsets of 10000 groups", "group offsets - why",
 	} {

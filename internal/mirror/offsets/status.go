@@ -128,7 +128,7 @@ func (r *round) findings() (all []report.Finding) {
 	}
 	if len(r.halted) > 0 && len(r.groups) > 0 {
 		p := slices.MinFunc(slices.Collect(maps.Keys(r.halted)), partition.compare)
-		all = append(all, warning("offsets-ignore-halted", fmt.Sprintf("group offsets do not wait for halted partitions such as %s, so an application that writes there can be ahead of its copied output; delete the local topic to copy it again", p)))
+		all = append(all, warning("offsets-ignore-halted", fmt.Sprintf("group offsets do not wait for halted partitions such as %s, so an application that writes there can be ahead of its copied output; see raftsman mirror recopy", p)))
 	}
 	if len(r.excused) > 0 && len(r.groups) > 0 {
 		p := slices.MinFunc(slices.Collect(maps.Keys(r.excused)), partition.compare)

@@ -193,7 +193,7 @@ export function mirror(main, query) {
   ]));
   const freshness = h("span"), about = h("section", { class: "card" }), list = h("ul", { class: "findings" }), findingsCard = card("Findings", list);
   const stoppedCard = card("Halted and stalled partitions", stopped.element, h("p", { class: "dim" },
-    "Stalled partitions are retried. Delete a halted topic to copy it again, or force its promotion to keep its records. Large topics list only some partitions."));
+    "Stalled partitions are retried. raftsman mirror recopy saves, empties and copies halted ones again, and a forced promotion keeps their records. Large topics list only some partitions."));
   const losses = h("ul", { class: "findings" }), lossCard = card("Lasting loss in a failover", losses);
   const cards = [about, stoppedCard, findingsCard, lossCard, card("Topics", topics.element),
     card("Consumer groups", groups.element, h("p", { class: "dim" }, "A group can move to this cluster once it is ready."))];
