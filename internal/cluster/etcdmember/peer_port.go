@@ -33,6 +33,10 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 	if err != nil {
 		return nil, nil, err
 	}
+	client, err := cfg.PeerTLSInfo.ClientConfig()
+	if err != nil {
+		return nil, nil, err
+	}
 	addr.Scheme = "http" // etcd's TLS listener ends at its first error, even if the process is only short of descriptors
 	ln, err := rafthttp.NewListener(addr, nil)
 	if err != nil {
@@ -52,7 +56,10 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 		_ = server.Serve(peerListener{ln, secure, t.Admit}) // it fails only when it is closed, or cannot accept any more
 		e.Server.HardStop()
 	})
+	ctx, cancel := context.WithCancel(context.Background())
+	serving.Go(func() { t.isolateDenied(ctx, e.Server, client) })
 	return e, func() {
+		cancel()
 		server.Close()
 		serving.Wait()
 	}, nil
