@@ -16,13 +16,15 @@ import (
 
 // At the connection limit, a new connection replaces one that has kept the server waiting: for readGrace
 // for a request or the next bodyStep bytes of its body, or for writeGrace for the next WriteStep bytes of a
-// response. A handshake takes round trips, so the request after it has handshakeGrace.
+// response. A handshake takes round trips, so the request after it has handshakeGrace. A slower body
+// is spared while its pace will complete it within readTimeout, and can be up to maxLead ahead of that pace.
 const (
 	readGrace  = 250 * time.Millisecond
 	writeGrace = 2 * time.Second
 	bodyStep   = 4 << 10
 
 	handshakeGrace = time.Second
+	maxLead        = time.Second
 )
 
 // WriteStep is how much of a response a client must take at a time, so as not to count as stalled.
@@ -31,9 +33,10 @@ const WriteStep = 128 << 10
 // A limitListener bounds the connections that are served. One more is open while it waits for room.
 type limitListener struct {
 	net.Listener
-	slots  chan struct{}
-	closed chan struct{}
-	once   sync.Once
+	slots   chan struct{}
+	closed  chan struct{}
+	once    sync.Once
+	crowded chan struct{} // see Crowded
 
 	mu   sync.Mutex // taken before that of a connection
 	open map[*limitedConn]struct{}
@@ -44,7 +47,7 @@ type limitListener struct {
 func limitConnections(ln net.Listener, limit int) net.Listener {
 	return &limitListener{
 		Listener: ln, slots: make(chan struct{}, limit), closed: make(chan struct{}), open: make(map[*limitedConn]struct{}),
-		streams: streamPlaces{streams: make(map[*limitedConn]int)},
+		streams: streamPlaces{streams: make(map[*limitedConn]int)}, crowded: make(chan struct{}),
 	}
 }
 
@@ -56,6 +59,11 @@ func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		if c := l.replaceable(); c != nil {
 			c.Close()
+		} else if len(l.slots) == cap(l.slots) {
+			select {
+			case l.crowded <- struct{}{}:
+			default:
+			}
 		}
 		select {
 		case l.slots <- struct{}{}:
@@ -141,6 +149,17 @@ func (c *limitedConn) count(counter *int, by int, progress bool) {
 	*counter, c.countedAt = *counter+by, now
 }
 
+// received ends a read of a body, whose bytes make up for some waiting. A full bodyStep makes up for all of it.
+func (c *limitedConn) received(worth time.Duration, step bool) {
+	c.count(&c.reads, -1, false)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if step {
+		c.waited = min(c.waited, 0)
+	}
+	c.waited = max(c.waited-worth, -maxLead)
+}
+
 // overdue is positive once the client has used up its grace.
 func (c *limitedConn) overdue(now time.Time) time.Duration {
 	c.mu.Lock()
@@ -164,6 +183,15 @@ func withConn(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(tlsnet.WithConn(ctx, nc), connKey{}, tlsnet.Raw(nc))
 }
 
+// Crowded is for a request that may stop waiting early. When a new connection finds no room, one such request
+// receives from the channel. It should then respond with "Connection: close".
+func Crowded(ctx context.Context) <-chan struct{} {
+	if c, ok := ctx.Value(connKey{}).(*limitedConn); ok {
+		return c.listener.crowded
+	}
+	return nil
+}
+
 // watchClient tells a request's connection when the handler waits for the client. The socket cannot show
 // that: the server always reads it, and HTTP/2 has its own flow control.
 func watchClient(next http.Handler) http.Handler {
@@ -180,7 +208,7 @@ func watchClient(next http.Handler) http.Handler {
 				defer l.streams.release(c)
 			}
 			watched := *r // the server must find its own body
-			watched.Body = &watchedBody{ReadCloser: r.Body, conn: c}
+			watched.Body = &watchedBody{ReadCloser: r.Body, conn: c, length: r.ContentLength}
 			w, r = watchedWriter{w, c}, &watched
 		}
 		next.ServeHTTP(w, r)
@@ -189,14 +217,19 @@ func watchClient(next http.Handler) http.Handler {
 
 type watchedBody struct {
 	io.ReadCloser
-	conn  *limitedConn
-	bytes int // since the last full bodyStep
+	conn   *limitedConn
+	length int64 // -1 if it is unknown
+	bytes  int   // since the last full bodyStep
 }
 
 func (b *watchedBody) Read(p []byte) (int, error) {
 	b.conn.count(&b.conn.reads, 1, false)
 	n, err := b.ReadCloser.Read(p)
-	b.conn.count(&b.conn.reads, -1, b.bytes+n >= bodyStep)
+	var worth time.Duration
+	if b.length > 0 && err == nil {
+		worth = readTimeout * time.Duration(n) / time.Duration(b.length)
+	}
+	b.conn.received(worth, b.bytes+n >= bodyStep)
 	b.bytes = (b.bytes + n) % bodyStep
 	return n, err
 }

@@ -52,6 +52,12 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 			w.(http.Flusher).Flush()
 		case "/x/huge":
 			_, _ = w.Write(make([]byte, 5*WriteStep+WriteStep/2))
+		case "/x/poll":
+			select {
+			case <-Crowded(r.Context()):
+			case <-time.After(works):
+			}
+			w.Header().Set("Connection", "close")
 		case "/x/work", "/x/Watch":
 			time.Sleep(works)
 		}
@@ -86,8 +92,11 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 	f("GET /x/large"+headers+"\r\n", "", writeGrace)
 	f("GET /x/stream"+headers+"\r\n", "", writeGrace)
 	f("GET /x/Watch"+headers+"\r\n", "", streamPatience+readGrace)
+	f("GET /x/poll?read"+headers+"\r\n", "", 0)
+	f("POST /x/"+headers+"Content-Length: 4\r\n\r\nabc", "", maxLead+readGrace)
 
 	// These are not interrupted.
+	f("POST /x/"+headers+"Content-Length: 100\r\n\r\n", "a", works+readGrace)
 	f("GET /x/huge?read"+headers+"\r\n", "", 5*time.Second+readGrace)
 	f("GET /x/work"+headers+"\r\n", "", works+readGrace)
 	f("POST /x/"+headers+"Content-Length: 409600\r\n\r\n", string(make([]byte, bodyStep)), works+readGrace)

@@ -9,6 +9,8 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (
@@ -92,6 +94,25 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 		}
 	}
 	defer time.AfterFunc(wait, func() { set(&waited) }).Stop()
+	if wait > defaultWait { // a long poll gives its connection to one that finds no room
+		var yielding sync.WaitGroup
+		yielded := false
+		yielding.Go(func() {
+			_ = pace.Sleep(rctx, defaultWait) // the select looks at rctx
+			select {
+			case <-httpapi.Crowded(ctx):
+				yielded = true
+				set(&waited)
+			case <-rctx.Done():
+			}
+		})
+		defer func() {
+			cancel()
+			if yielding.Wait(); yielded {
+				resp.Header().Set("Connection", "close")
+			}
+		}()
+	}
 	if began != nil {
 		defer time.AfterFunc(defaultWait, func() { set(&lingered) }).Stop() // records at hand do not wait long for the store
 		defer time.AfterFunc(wait+overdue, func() {
