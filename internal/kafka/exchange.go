@@ -119,6 +119,11 @@ func (x *exchange) reply(resp kmsg.Response) {
 	if x.change != nil && x.conn.srv.opts.Gate != nil {
 		x.audit(resp)
 	}
+	if x.withholds(resp) {
+		x.conn.abort(errCannotKnow)
+		x.silence()
+		return
+	}
 	x.dismissIfUnserved(resp)
 	head := x.begin()
 	*head = resp.AppendTo(*head)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -61,12 +62,34 @@ func (x *exchange) dismissIfUnserved(resp kmsg.Response) {
 	if contact < health.ContactMinority || c.inside {
 		return
 	}
-	if unserved(resp) || x.change != nil && contact == health.ContactCutOff {
+	if unserved(resp) || contact == health.ContactCutOff && (x.change != nil || describesSettings(resp)) {
 		x.pointElsewhere(resp)
 		if c.dismissed.CompareAndSwap(false, true) {
 			time.AfterFunc(dismissAfter, c.drain)
 		}
 	}
+}
+
+// describesSettings reports whether a response is from the node's metadata, with no sign of its age.
+func describesSettings(resp kmsg.Response) bool {
+	switch kmsg.Key(resp.Key()) {
+	case kmsg.DescribeConfigs, kmsg.ListConfigResources, kmsg.DescribeACLs, kmsg.DescribeClientQuotas,
+		kmsg.DescribeUserSCRAMCredentials, kmsg.ListPartitionReassignments:
+		return true
+	}
+	return false
+}
+
+var errCannotKnow = errors.New("this node is cut off, and cannot know whether a topic exists")
+
+// withholds reports whether a response says nothing but that topics do not exist, while the node is cut off.
+// The Java admin client takes any error in it as final, but asks another node if the connection ends.
+func (x *exchange) withholds(resp kmsg.Response) bool {
+	r, ok := resp.(*kmsg.DescribeTopicPartitionsResponse)
+	return ok && len(r.Topics) > 0 && x.conn.srv.contact() == health.ContactCutOff &&
+		!slices.ContainsFunc(r.Topics, func(t kmsg.DescribeTopicPartitionsResponseTopic) bool {
+			return t.ErrorCode != kerr.UnknownTopicOrPartition.Code
+		})
 }
 
 // pointElsewhere changes a response so that its client tries another node.

@@ -40,6 +40,7 @@ func (p *peer) keep(s *slot) {
 		}
 		delay = 0
 		p.unclosed.Store(true)
+		p.stopped.Store(false)
 		if p.attach(s, c) {
 			if errors.Is(c.run(c.keepReply, c.handleReply), io.EOF) {
 				p.unclosed.Store(false)
@@ -82,6 +83,9 @@ func (p *peer) kick() {
 func (p *peer) dial(class Class, slot byte) (*conn, error) {
 	c, err := p.tryDial(class, slot)
 	p.portClosed.Store(errors.Is(err, syscall.ECONNREFUSED))
+	if p.portClosed.Load() && !p.unclosed.Load() {
+		p.stopped.Store(true)
+	}
 	var refused *refusedError
 	switch {
 	case err == nil:

@@ -303,9 +303,10 @@ func (n *Net) PortClosed(node int32) bool {
 }
 
 // Stopped is PortClosed, unless the connections before ended as a firewall ends them: by silence or a reset.
+// It lasts until the next connection, because the address of a machine that shuts down falls silent.
 func (n *Net) Stopped(node int32) bool {
 	p, ok := n.knownPeer(node)
-	return ok && p.portClosed.Load() && !p.unclosed.Load()
+	return ok && p.stopped.Load() && !p.unclosed.Load()
 }
 
 // Alive reports whether a peer is up.

@@ -24,6 +24,7 @@ type peer struct {
 	timeouts   atomic.Uint32 // attempts at it that took too long
 	portClosed atomic.Bool   // the last dial met ECONNREFUSED
 	unclosed   atomic.Bool   // the peer has closed no connection since the last successful dial
+	stopped    atomic.Bool   // see Net.Stopped
 
 	// lapsed is when data was last known to get through, if the pongs have stopped since; otherwise nil.
 	lapsed atomic.Pointer[time.Time]

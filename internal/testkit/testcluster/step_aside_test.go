@@ -93,8 +93,13 @@ func TestCutOffNodeSendsClientsAway(t *testing.T) {
 	if !o.dismisses(3, "t") || !o.dismisses(3, "later") || o.dismisses(3, "single") || o.dismisses(1, "unknown") {
 		t.Error("want only those clients dismissed that node 3 cannot serve")
 	}
-	if !o.closesAfter(3, &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "later"}}}) {
+	if !o.closesAfter(3, &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "t"}, {Topic: "later"}}}) ||
+		!o.closesAfter(3, &kmsg.DescribeConfigsRequest{Version: 1}) {
 		t.Error("an admin client stays with node 3")
+	}
+	describe := kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "later"}}}
+	if resp, err := describe.RequestWith(t.Context(), o.Client(kgo.SeedBrokers(o.Kafka[2])).SeedBrokers()[0]); err == nil {
+		t.Errorf("node 3 judges a topic that it cannot know: %+v", resp)
 	}
 	create := kmsg.CreateTopicsRequest{TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}}
 	created, err := create.RequestWith(t.Context(), o.Client(kgo.SeedBrokers(o.Kafka[2])).SeedBrokers()[0])
@@ -212,12 +217,14 @@ func TestHTTPGatewayUsesMinorityLast(t *testing.T) {
 
 func TestLastRunningNodeKeepsItsClientsWithoutEtcd(t *testing.T) {
 	t.Parallel()
-	var rejects atomic.Bool
+	var rejects, silent atomic.Bool
 	o := startOperated(t, 3, ShortLease, func(cfg *node.Config) {
 		open := cfg.Dial
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			if rejects.Load() {
 				return nil, syscall.ECONNREFUSED
+			} else if silent.Load() {
+				return nil, syscall.EHOSTUNREACH
 			}
 			return open(ctx, addr)
 		}
@@ -240,6 +247,9 @@ func TestLastRunningNodeKeepsItsClientsWithoutEtcd(t *testing.T) {
 	o.Stop(1)
 	o.Stop(2)
 	keeps()
+	silent.Store(true) // their machines have shut down
+	keeps()
+	silent.Store(false)
 	o.Stop(3)
 	o.Restart(3)
 	keeps()
