@@ -56,6 +56,8 @@ var (
 	Secret         = &Job{what: "a secret cannot be read, so nobody gets a certificate with it", remedy: "correct the file before nodes or gateways join", harmless: true}
 	Safeguard      = &Job{what: "a safeguard is off", remedy: "nothing, if that is intended", harmless: true}
 	WALSize        = &Job{what: "the write-ahead log exceeds its size limit", remedy: "if this lasts, raise --wal-size-limit", harmless: true, expiry: brief}
+	Leftovers      = &Job{what: "files that are no longer needed stay on the disk", remedy: checkDisk, harmless: true}
+	StoreSetup     = &Job{what: "tiered storage cannot be set up, so no topic can use it yet", remedy: "check --tiered-storage, the permission to write to it, and etcd; the controller retries", harmless: true}
 	UnknownReplica = &Job{what: "a replica is kept although its topic or shard is not in etcd", remedy: "see the node's log, which names its directory", harmless: true}
 	SkippedRecords = &Job{what: "a coordinator has skipped unreadable records", remedy: "check the offsets of that group, or the state of that transaction", harmless: true}
 )

@@ -76,6 +76,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	failed = r.runSteps(ctx, steps) || failed || !kept || r.copies.awaitsLeader
 	pending = ctx.Err() == nil && r.purgeClosed(v) || pending
 	if err := r.dropDeletedTombstones(v); err != nil {
+		jobs.Leftovers.NoteRetry(r.log, r, err, func() error { return r.dropDeletedTombstones(r.view()) })
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
 	}
 	r.forgetDeleted(v)

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -225,6 +226,7 @@ func (s *Session) Announce(n Node) {
 	s.node.Store(&n)
 	if s.member != nil {
 		if err := s.member.Identified(n.ClusterID()); err != nil {
+			jobs.StateFile.NoteRetry(s.opts.Logger, s, err, func() error { return s.member.Identified(n.ClusterID()) })
 			s.opts.Logger.Warn("cannot save the cluster membership", "err", err)
 		}
 	}

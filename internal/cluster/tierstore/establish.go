@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // drawnID is the last id that this process has chosen.
@@ -19,7 +20,10 @@ type drawnID struct {
 
 // establish records which nodes have read the marker. If none reads it and no data depends on it, the
 // controller's own store becomes the cluster's.
-func (s *Service) establish(ctx context.Context, v *cluster.View) (time.Duration, error) {
+func (s *Service) establish(ctx context.Context, v *cluster.View) (_ time.Duration, err error) {
+	defer func() { // a store that is in use has its own findings
+		jobs.StoreSetup.NoteWhile(s.opts.Logger, nil, err, func() bool { return s.controls() && !s.inUse(s.opts.Metadata.View()) })
+	}()
 	ctx, cancel := context.WithTimeout(ctx, 2*markerTimeout)
 	defer cancel()
 	known := v.TieredStorage
@@ -29,7 +33,7 @@ func (s *Service) establish(ctx context.Context, v *cluster.View) (time.Duration
 			return idlePause, s.addReaders(ctx, v, readers...)
 		}
 	}
-	err := s.check(ctx, known.ID)
+	err = s.check(ctx, known.ID)
 	switch m, answered := errors.AsType[*mismatch](err); {
 	case err == nil:
 		return idlePause, s.addReaders(ctx, v, s.opts.Self)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -234,9 +235,10 @@ func closePins(pins []*seglog.Pin) (err error) {
 }
 
 // sweep removes a partition's staging directory if the partition has caught up through the raft
-// log, or the directory is too old. A failure is only logged: nothing depends on the removal.
+// log, or the directory is too old. A failure is only reported: nothing depends on the removal.
 func (s *stager) sweep(p *Partition) (removed bool) {
 	removed, err := s.removeUnused(p)
+	jobs.Leftovers.NoteWhile(p.logger, p, err, func() bool { return !p.Closed() })
 	if err != nil {
 		p.logger.Warn("can't remove segments that were fetched to catch up", "err", err)
 	}
