@@ -17,6 +17,7 @@ func (n *Node) openDisks() error {
 	data.Floor = min(low/8, c.WAL.FileSize/2, 4<<20) // at most half of the reserve, whose release must help
 	n.disks = &nodehealth.Disks{Self: n.ID(), Data: data}
 	if c.WALDir != "" {
+		data.Floor = min(low/8, 4<<20) // this volume's reserve does not depend on the log's files
 		n.disks.WAL = &diskspace.Ledger{FS: c.FS, Dir: c.WALDir}
 		n.disks.WAL.Below[diskspace.Full], n.disks.WAL.Below[diskspace.Low] = c.minFreeWAL(), c.minFreeWAL()
 	}

@@ -20,7 +20,7 @@ type DataDisk interface {
 	Stalled() bool
 	// SetTight receives the changes of Host.SetTight.
 	SetTight(on bool)
-	// ReleaseReserve receives the calls of Host.ReleaseReserve instead of the log.
+	// ReleaseReserve receives the calls of Host.ReleaseReserve. The log keeps its own reserve unless it is full too.
 	ReleaseReserve()
 }
 
@@ -89,7 +89,8 @@ func (h *Host) SetTight(on bool) {
 func (h *Host) ReleaseReserve() {
 	if h.cfg.DataDisk != nil {
 		h.cfg.DataDisk.ReleaseReserve()
-	} else if h.wal != nil {
+	}
+	if h.wal != nil && (h.cfg.DataDisk == nil || h.wal.Refuses()) {
 		h.wal.ReleaseReserve()
 	}
 }

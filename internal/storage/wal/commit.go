@@ -383,7 +383,8 @@ func (l *Log) awaitNextLocked(r *request) error {
 // Refuses says whether the disk is so full that appends fail: one did a moment ago, or
 // a small one would. It has the preparer look for space again; until that finds some, the
 // disk is as full as it was for the committer, which would else copy into what is kept for
-// votes.
+// votes. Once the reserve is released, only entries without data count: they have room of their
+// own, and one group's refused records must not keep all groups from electing leaders.
 func (l *Log) Refuses() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -395,6 +396,9 @@ func (l *Log) Refuses() bool {
 		l.prepare.Signal()
 	}
 	f := l.files[len(l.files)-1]
+	if l.reserveReleased && l.reserve == nil {
+		return f.size-f.end-l.keptLocked()/2 < l.opts.kept()/smallAppend
+	}
 	return time.Since(l.refused) < refusalCounts || f.size-f.end-l.keptLocked() < l.opts.kept()/smallAppend
 }
 

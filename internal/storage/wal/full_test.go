@@ -181,7 +181,9 @@ func TestFullLogSharesItsReserve(t *testing.T) {
 		store(pageSize)
 		equal(t, store(1000) > 8, true)
 		store(1)
+		equal(t, l.Refuses(), false) // so the node takes part in elections
 		equal(t, store(0) > 100, true)
+		equal(t, l.Refuses(), true)
 		for term := range uint64(50) {
 			must(t, l.Group(1).SetUint64([]byte("CurrentTerm"), term+1))
 		}
