@@ -66,7 +66,7 @@ func New(opts Options) (in *Service, err error) {
 	return in, nil
 }
 
-// Run repairs, scrubs and frees a full disk until ctx ends.
+// Run repairs and scrubs until ctx ends.
 func (in *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -40,7 +40,7 @@ func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fe
 	defer s.stageMu.Unlock()
 	s.stagedIndex = 0
 	for _, one := range m.Partitions {
-		s.stager.makeRoom(s.partitions.Load().bySlot[one.Slot], one.Manifest.Log.Start)
+		s.stager.makeRoom(s.partitions.Load().bySlot[one.Slot], one.Manifest.Log)
 	}
 	s.applyMu.Lock()
 	live, err := s.Partitions(), s.broken

@@ -70,7 +70,7 @@ func (s *Solo) Stage(ctx context.Context, manifest []byte, fetch replication.Fet
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
 	s.installing = nil
-	s.stager.makeRoom(s.p, m.Log.Start)
+	s.stager.makeRoom(s.p, m.Log)
 	return s.stager.stage(ctx, s.Partitions(), s.targets(m), fetch, progress)
 }
 

@@ -93,14 +93,17 @@ func (s Space) sealsEarly(log *seglog.Log, settings Settings, age time.Duration)
 }
 
 // RemoveExpired removes segments below the log start at once, for a disk that may have no room for a
-// snapshot. A full follower cannot store the entry that raises its log start, so leaderStart is the
-// leader's, or 0.
+// snapshot. A full follower cannot store the entry that raises its log start, so leaderStart is where
+// the leader's segments begin, or 0.
 func (s Storage) RemoveExpired(leaderStart int64) error {
 	s.p.mu.Lock() // not applyMu: an apply may be waiting for space
 	log := s.p.log
 	s.p.mu.Unlock()
 	if log == nil || s.p.left() || s.p.cfg.level() < featurelevel.Merges {
 		return nil
+	}
+	if s.p.cfg.level() >= featurelevel.Evidence {
+		return log.RemoveAllExpired(max(log.Start(), leaderStart))
 	}
 	return log.RemoveExpired(max(log.Start(), leaderStart))
 }

@@ -89,9 +89,7 @@ func pinLive(live []*Partition, targets []stageTarget) (pins []*seglog.Pin, byDi
 	byDir = make(map[string]*seglog.Pin)
 	first := make(map[string]int64, len(targets))
 	for _, t := range targets {
-		if first[t.dir] = t.log.Start; len(t.log.Segments) > 0 {
-			first[t.dir] = min(t.log.Start, t.log.Segments[0].Base)
-		}
+		first[t.dir] = firstKept(t.log)
 	}
 	for _, p := range live {
 		p.applyMu.Lock()

@@ -2,18 +2,27 @@ package partition
 
 import (
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // makeRoom removes the segments that have expired according to the leader's manifest, if the disk is full.
 // It needs no lock that an apply holds while it waits for space.
-func (s *stager) makeRoom(p *Partition, leaderStart int64) {
+func (s *stager) makeRoom(p *Partition, leader seglog.State) {
 	if p == nil || s.cfg.Segments.Writer.Ledger().State().Level < diskspace.Full {
 		return
 	}
-	if err := p.Storage().RemoveExpired(leaderStart); err != nil {
+	if err := p.Storage().RemoveExpired(firstKept(leader)); err != nil {
 		p.logger.Warn("cannot remove expired segments from a full disk", "err", err)
 	}
+}
+
+// firstKept returns the offset below which a log has no records, not even expired ones.
+func firstKept(st seglog.State) int64 {
+	if len(st.Segments) > 0 {
+		return min(st.Start, st.Segments[0].Base)
+	}
+	return st.Start
 }
 
 // cost returns the bytes that a transfer has yet to fetch, and those that its installation frees.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -151,6 +153,36 @@ func TestStagingOnAFullDisk(t *testing.T) {
 	disk.SetCapacity(0)
 	if err := errors.Join(solo(follower).Stage(t.Context(), manifest, fetch, noProgress), solo(follower).Staged(manifest)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The records that a follower has missed fit only after its expired active segment has gone.
+func TestFullFollowerFreesItsActiveSegment(t *testing.T) {
+	ledger := new(diskspace.Ledger)
+	w, roomy := seglog.NewWriter(seglog.WriterOptions{Ledger: ledger}), seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	defer roomy.Close()
+	leader, follower := openMachine(t, roomy), openMachine(t, w)
+	applyTo(t, command{kind: kindBatches}, batchOf(t, 2000), leader, follower)
+	persist(t, follower)
+	applyTo(t, command{kind: kindLogStart, arg: [2]int64{leader.next}}, nil, leader)
+	applyTo(t, command{kind: kindBatches}, batchOf(t, 500), leader)
+	disk := follower.cfg.Segments.FS.(*vfs.Mem)
+	disk.SetCapacity(disk.Used())
+	ledger.FS, ledger.Below[diskspace.Full] = disk, 100
+	ledger.Measure()
+
+	follower.cfg.Level = func() int { return featurelevel.Merges }
+	if err := solo(follower).Stage(t.Context(), persist(t, leader), nil, noProgress); !errors.Is(err, syscall.ENOSPC) || follower.log.Size() == 0 {
+		t.Fatalf("an earlier release needs the segment, of which %d bytes are left: %v", follower.log.Size(), err)
+	}
+	follower.cfg.Level = func() int { return featurelevel.Evidence }
+	manifest, _ := stageFrom(t, leader, follower)
+	if err := solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := follower.log.State(), leader.log.State(); !reflect.DeepEqual(got, want) {
+		t.Fatalf("the follower has %+v, the leader %+v", got, want)
 	}
 }
 

@@ -3,6 +3,7 @@ package seglog
 import (
 	"fmt"
 	"hash/crc32"
+	"math"
 
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -85,12 +86,11 @@ func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
 // activeLocked returns the segment that the batch goes to: deterministic, from
 // sizes and offsets alone.
 func (l *Log) activeLocked(baseOffset, last, size int64) *segment {
-	if n := len(l.segs); n > 0 {
-		active := l.segs[n-1]
-		if !active.sealed && active.fits(size, last, l.segmentBytes) {
-			return active
-		}
-		l.sealLocked(active)
+	if a := l.activeInfoLocked(); a.Bytes > 0 && (a.Bytes+size > l.segmentBytes || last-a.Base > math.MaxInt32) {
+		l.rollLocked()
+	}
+	if n := len(l.segs); n > 0 && !l.segs[n-1].sealed {
+		return l.segs[n-1]
 	}
 	seg := l.newSegment(segmentKey{base: baseOffset})
 	l.segs = append(l.segs, seg)

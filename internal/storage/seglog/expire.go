@@ -55,9 +55,20 @@ func (st State) sealedEnd() int64 {
 	return st.Next
 }
 
-// withStartMarkers returns st without the sealed segments below the markers.
+// continuedBy returns the offsets and size of s, which may be zero, and rest together.
+func (s SegmentInfo) continuedBy(rest SegmentInfo) SegmentInfo {
+	if s.Bytes == 0 {
+		s.Base = rest.Base
+	}
+	return SegmentInfo{Base: s.Base, Bytes: s.Bytes + rest.Bytes, LastOffset: rest.LastOffset}
+}
+
+// withStartMarkers returns st without the segments below the markers.
 func (st State) withStartMarkers(starts []int64) State {
 	for _, start := range starts {
+		if n := len(st.Segments); n > 0 && !st.Sealed && start >= st.Next {
+			st.Removed, st.Segments = st.Removed.continuedBy(st.Segments[n-1]), nil
+		}
 		st.Start = max(st.Start, min(start, st.sealedEnd()))
 		for len(st.Segments) > 0 && st.Segments[0].LastOffset < st.Start {
 			st.Segments = st.Segments[1:]
@@ -69,30 +80,41 @@ func (st State) withStartMarkers(starts []int64) State {
 // RemoveExpired removes segments below start, which must be a committed log start, without waiting for a
 // manifest. It needs no free space, and does not wait for an Append, which may be waiting for space. The
 // segment that is active in the last durable manifest stays, with all later ones, because replay continues it.
-func (l *Log) RemoveExpired(start int64) error {
+func (l *Log) RemoveExpired(start int64) error { return l.removeExpired(start, false) }
+
+// RemoveAllExpired is RemoveExpired that also removes the active segment if the whole log lies below start.
+// start must not be inside a segment that the other replicas keep. Earlier releases cannot open the result.
+func (l *Log) RemoveAllExpired(start int64) error { return l.removeExpired(start, true) }
+
+func (l *Log) removeExpired(start int64, all bool) error {
 	defer l.tell()
-	if err := l.markExpired(start); err != nil {
+	if err := l.markExpired(start, all); err != nil {
 		return fmt.Errorf("remove expired segments in %s: %w", l.dir, err)
 	}
 	return l.reap()
 }
 
-func (l *Log) markExpired(start int64) error {
+func (l *Log) markExpired(start int64, all bool) error {
+	if all = all && l.appendMu.TryLock(); all {
+		defer l.appendMu.Unlock()
+	}
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if err := l.alive(); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	start = min(start, l.durableSealed)
-	if n := len(l.segs); n > 0 {
-		start = min(start, l.segs[n-1].base) // an Append may be looking at the last one
+	if all = all && start >= l.next; all {
+		start = l.next
+	} else if start = min(start, l.durableSealed); len(l.segs) > 0 {
+		start = min(start, l.segs[len(l.segs)-1].base) // an Append may be looking at the last one
 	}
-	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool { return s.doomed || !s.sealed || s.last >= start })
+	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool { return s.doomed || !s.sealed && !all || s.last >= start })
+	if !slices.ContainsFunc(expired, func(s *segment) bool { return s.written > 0 }) {
+		l.mu.Unlock()
+		return nil // there may be no directory for a marker
+	}
 	l.mu.Unlock()
-	if len(expired) == 0 {
-		return nil
-	}
 	err := createStartMarker(l.fs, l.dir, start)
 	if errors.Is(err, syscall.ENOSPC) { // not even an empty file fits; an index can be rebuilt
 		err = l.fs.Rename(expired[0].indexPath(), startMarker(l.dir, start))
@@ -107,7 +129,11 @@ func (l *Log) markExpired(start int64) error {
 	defer l.mu.Unlock()
 	l.startMarkers = append(l.startMarkers, start)
 	l.start = max(l.start, start)
+	if all {
+		l.removed = l.activeInfoLocked()
+	}
 	for _, s := range expired {
+		l.sealLocked(s)
 		if !s.obsolete {
 			l.stale = append(l.stale, s)
 		}

@@ -107,6 +107,8 @@ type Log struct {
 	unwritten []*segment // not wholly in their file, oldest first
 	owed      int64      // their missing bytes, as the ledger knows them
 
+	removed SegmentInfo // see State.Removed
+
 	checkpoint checkpoint
 	cur        *chunk // of the active segment; where the next batch goes, may be full
 	filled     *chunk // the last one that was, for the size of the next; nil after a pause
@@ -167,7 +169,7 @@ func (l *Log) State() State {
 }
 
 func (l *Log) stateLocked() State {
-	st := State{Start: l.start, Next: l.next, Segments: l.infosLocked(), Compacted: l.compacted}
+	st := State{Start: l.start, Next: l.next, Segments: l.infosLocked(), Compacted: l.compacted, Removed: l.removed}
 	for i := len(l.segs) - 1; i >= 0; i-- {
 		if l.segs[i].bytes > 0 {
 			st.Sealed = l.segs[i].sealed

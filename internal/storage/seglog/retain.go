@@ -29,6 +29,9 @@ func (l *Log) SetStart(offset int64) {
 		l.stale = append(l.stale, l.segs[:n]...)
 		l.segs = append([]*segment(nil), l.segs[n:]...)
 	}
+	if len(l.segs) == 0 && l.removed.LastOffset < offset {
+		l.removed = SegmentInfo{}
+	}
 }
 
 // RemoveObsolete removes the files of segments that lie wholly below the start

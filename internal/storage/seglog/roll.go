@@ -13,9 +13,24 @@ func (l *Log) Roll(base int64) {
 	defer l.appendMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.segs); n > 0 && l.segs[n-1].base == base && l.segs[n-1].bytes > 0 {
+	if a := l.activeInfoLocked(); a.Bytes > 0 && a.Base == base {
+		l.rollLocked()
+	}
+}
+
+func (l *Log) rollLocked() {
+	l.removed = SegmentInfo{}
+	if n := len(l.segs); n > 0 {
 		l.sealLocked(l.segs[n-1])
 	}
+}
+
+// activeInfoLocked returns the active segment's offsets and size as all replicas see them, or zeros.
+func (l *Log) activeInfoLocked() SegmentInfo {
+	if n := len(l.segs); n > 0 && !l.segs[n-1].sealed && l.segs[n-1].bytes > 0 {
+		return l.removed.continuedBy(l.segs[n-1].infoLocked())
+	}
+	return l.removed
 }
 
 // Active returns the base offset of the segment that the next batch may go to;
@@ -23,10 +38,8 @@ func (l *Log) Roll(base int64) {
 func (l *Log) Active() (base int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.segs); n > 0 && !l.segs[n-1].sealed && l.segs[n-1].bytes > 0 {
-		return l.segs[n-1].base, true
-	}
-	return 0, false
+	a := l.activeInfoLocked()
+	return a.Base, a.Bytes > 0
 }
 
 // Compacted says how far the log was compacted.

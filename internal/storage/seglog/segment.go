@@ -1,7 +1,6 @@
 package seglog
 
 import (
-	"math"
 	"sort"
 	"sync/atomic"
 
@@ -67,11 +66,6 @@ func (s *segment) damage(at int64, reason string) *DamageError {
 func (s *segment) infoLocked() SegmentInfo {
 	return SegmentInfo{Base: s.base, Bytes: s.bytes, CRC: s.crc, MaxTimestamp: s.maxTime, LastOffset: s.last,
 		Generation: s.generation, DeleteHorizon: s.horizon}
-}
-
-// fits says whether a batch of that size and last offset may be appended.
-func (s *segment) fits(size, last, segmentBytes int64) bool {
-	return s.bytes == 0 || s.bytes+size <= segmentBytes && last-s.base <= math.MaxInt32
 }
 
 // extent is what a reader knows of a segment: fixed when it looked.

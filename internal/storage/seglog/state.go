@@ -83,6 +83,9 @@ type State struct {
 	// Sealed says that no batch is added to the last segment any more.
 	Sealed    bool      `json:"sealed,omitempty"`
 	Compacted Compacted `json:"compacted,omitzero"`
+	// Removed is the beginning of the active segment, if RemoveAllExpired has removed it. Segments
+	// then has at most its continuation, which ends where the whole segment ends on other replicas.
+	Removed SegmentInfo `json:"removed,omitzero"`
 }
 
 // Plain says that nothing in the State is of Sealed, Compacted and generations:
@@ -103,6 +106,9 @@ func (st State) Validate() error {
 	}
 	if c := st.Compacted; c.Seq < 0 || c.UpTo < 0 || c.UpTo > st.Next || c.Pass < 0 || c.Done < 0 || c.Done > st.Next || c.Generation < 0 {
 		return fmt.Errorf("segment state: compacted %+v, next %d", c, st.Next)
+	}
+	if r := st.Removed; r != (SegmentInfo{}) && (r.Base < 0 || r.Bytes <= 0 || r.Bytes > MaxSegmentBytes || r.LastOffset >= st.Start || st.Sealed || len(st.Segments) > 1) {
+		return fmt.Errorf("segment state: removed %+v, start %d, %d segments", r, st.Start, len(st.Segments))
 	}
 	floor := int64(0)
 	for i, s := range st.Segments {
