@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 type owedSpace struct {
@@ -32,4 +34,50 @@ func TestUnappliedEntriesAreOwed(t *testing.T) {
 	f(-1, 0, 4)
 	f(1, 10, 5)
 	f(0, 0)
+}
+
+type criticalSpace struct{}
+
+func (criticalSpace) Critical(int32) bool                     { return true }
+func (criticalSpace) Spend(_ int64, write func() error) error { return write() }
+func (criticalSpace) Owe(int64)                               {}
+
+func TestFullFollowerTakesItsBacklog(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, StoreWAL, 0)
+	h.tune = func(c *Config) { c.Space = criticalSpace{} }
+	for id := range int32(3) {
+		h.start(id + 1)
+	}
+	h.openAll(3)
+	g := h.group[h.leader()%3+1]
+	committed := &raft.AppendEntriesRequest{LeaderCommitIndex: 99, Entries: []*raft.Log{{Index: 99, Data: []byte("a")}}}
+	eventually(t, "refusal", func() bool { return g.lacksSpace(committed) })
+	g.TakeBacklog()
+	equal(t, g.lacksSpace(committed), false)
+}
+
+// A new raft group gets a leader while the log refuses the records of another one.
+func TestFullLogElectsWithItsReserve(t *testing.T) {
+	t.Parallel()
+	for _, data := range []DataDisk{nil, new(dataDisk)} {
+		h, mem := startHosts(t, StoreWAL, 0), vfs.NewMem()
+		h.fs, h.tune = func(int32) FS { return mem }, func(c *Config) { c.DataDisk = data }
+		must(t, mem.MkdirAll(h.dir))
+		h.start(1)
+		host, index := h.up[1], uint64(1)
+		eventually(t, "three files", func() bool { return mem.Used() >= 3*host.cfg.WALFileSize })
+		mem.SetCapacity(mem.Used())
+		fill := func() {
+			for host.wal.Group(99).StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, 8<<10)}) == nil {
+				index++
+			}
+		}
+		fill()
+		host.SetTight(true)
+		host.ReleaseReserve()
+		eventually(t, "room for elections", func() bool { fill(); return !host.wal.Refuses() })
+		h.open(1, 1)
+		h.propose("a")
+	}
 }

@@ -66,7 +66,7 @@ func New(opts Options) (in *Service, err error) {
 	return in, nil
 }
 
-// Run repairs and scrubs until ctx ends.
+// Run repairs, scrubs and frees a full disk until ctx ends.
 func (in *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -74,6 +74,7 @@ func (in *Service) Run(ctx context.Context) {
 	wg.Go(func() { in.sweepSegments(ctx) })
 	wg.Go(func() { in.repairer.run(ctx) })
 	wg.Go(func() { in.repairer.announce(ctx) })
+	wg.Go(func() { in.removeExpired(ctx) })
 	in.scrubber.run(ctx)
 }
 

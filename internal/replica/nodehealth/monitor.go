@@ -112,7 +112,6 @@ func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { m.watchSpace(ctx) })
-	wg.Go(func() { m.removeExpired(ctx) })
 	wg.Go(func() { m.watchSlowDisk(ctx) })
 	m.watchDisk(ctx, server, ledElsewhere)
 }

@@ -106,17 +106,6 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 	}
 }
 
-// removeExpired frees what needs no snapshot while the disk has no room for one, until ctx ends.
-func (m *Monitor) removeExpired(ctx context.Context) {
-	for pace.Sleep(ctx, 2*spaceCheck) == nil {
-		if m.Disks.Data.State().Starved {
-			for _, p := range m.Replicas.Partitions() {
-				_ = p.Partition.Storage().RemoveExpired(0) // the next round tries again
-			}
-		}
-	}
-}
-
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
