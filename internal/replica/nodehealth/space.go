@@ -118,7 +118,7 @@ func (m *Monitor) checkSpace() health.Space {
 	data, wal := m.Disks.Data.Measure(), m.Disks.WAL.Measure()
 	err := m.SpaceError()
 	m.Host.SetTight(err != nil)
-	if data.Starved || m.EtcdState != nil && data.Free < datadir.EtcdFree {
+	if data.Starved || wal.Level >= diskspace.Full || m.EtcdState != nil && data.Free < datadir.EtcdFree {
 		m.Host.ReleaseReserve()
 	}
 	if full := err != nil; m.full.Swap(full) != full {

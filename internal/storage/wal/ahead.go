@@ -37,7 +37,7 @@ func (g *Group) QueueLogs(logs []*raft.Log) error {
 	}
 	r := g.appendOf(opAhead, logs)
 	l.mu.Lock()
-	l.slowDownLocked()
+	l.slowDownLocked(r)
 	if l.err != nil || !l.certainLocked(r.size) || l.knowLocked(g) != nil {
 		l.mu.Unlock()
 		r.recycle()

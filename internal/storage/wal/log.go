@@ -337,7 +337,7 @@ func (l *Log) do(r *request) error {
 	}
 	if r.op == opAppend {
 		r.pass = r.group.pass
-		l.slowDownLocked()
+		l.slowDownLocked(r)
 		if err := l.err; err != nil {
 			l.mu.Unlock()
 			r.recycle()

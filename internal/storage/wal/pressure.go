@@ -1,6 +1,11 @@
 package wal
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // maxSlowDown is how long an append waits at most when the log is at its limit,
 // by default. That is no longer than a slow fsync: raft's loop, and with it the
@@ -13,10 +18,14 @@ const lastFileSlowDown = 5
 // slowDownLocked has an append wait while the log is close to its limit, until a
 // file is released. Snapshots, asked for by OnPressure, are faster than writers
 // then. It gives up Log.mu meanwhile.
-func (l *Log) slowDownLocked() {
+func (l *Log) slowDownLocked(r *request) {
 	high := l.opts.SizeLimit - l.opts.headroom()*2/3
 	if l.usedLocked() <= high || l.closed || l.fatal != nil {
 		return
+	}
+	hasRecords := func(e *raft.Log) bool { return len(e.Data) > 0 && e.Type != raft.LogConfiguration }
+	if r.size <= pageSize && !slices.ContainsFunc(r.logs, hasRecords) {
+		return // such entries create raft groups, begin terms and free space
 	}
 	// No wait frees what parked groups hold, and copying it forward takes as much again.
 	parked := int64(0)

@@ -41,6 +41,10 @@ func TestAppendsSlowDownNearTheLimit(t *testing.T) {
 			equal(t, wait(other.StoreLogs), want)
 			equal(t, calls.Swap(0) > 0, want > 0)
 		}
+		began := time.Now()
+		must(t, l.Group(3).StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: []byte("voters")}, entry(2, 1, 0)}))
+		equal(t, time.Since(began), "0s")
+		must(t, l.Drop(3))
 		g.Park(true)
 		equal(t, wait(other.StoreLogs), "0s")
 		g.Park(false)
