@@ -163,10 +163,13 @@ func TestFullFollowerFreesItsActiveSegment(t *testing.T) {
 	defer w.Close()
 	defer roomy.Close()
 	leader, follower := openMachine(t, roomy), openMachine(t, w)
-	applyTo(t, command{kind: kindBatches}, batchOf(t, 2000), leader, follower)
+	applyTo(t, command{kind: kindSegmentBytes, arg: [2]int64{1 << 20}}, nil, leader, follower)
+	for range 40 {
+		applyTo(t, command{kind: kindBatches}, batchOf(t, 50), leader, follower)
+	}
 	persist(t, follower)
 	applyTo(t, command{kind: kindLogStart, arg: [2]int64{leader.next}}, nil, leader)
-	applyTo(t, command{kind: kindBatches}, batchOf(t, 500), leader)
+	applyTo(t, command{kind: kindBatches}, batchOf(t, 50), leader)
 	disk := follower.cfg.Segments.FS.(*vfs.Mem)
 	disk.SetCapacity(disk.Used())
 	ledger.FS, ledger.Below[diskspace.Full] = disk, 100

@@ -62,7 +62,7 @@ func TestFullFollowerKeepsTheLogStart(t *testing.T) {
 	for range 3 {
 		apply(command{kind: kindBatches}, batchOf(t, 50))
 	}
-	if err := errors.Join(p.log.RemoveObsolete(p.log.State()), p.log.RemoveExpired(100)); err != nil || p.log.Start() != 100 {
+	if err := errors.Join(p.log.SyncTo(p.log.State()), p.log.RemoveObsolete(p.log.State()), p.log.RemoveExpired(100)); err != nil || p.log.Start() != 100 {
 		t.Fatalf("the log starts at %d: %v", p.log.Start(), err)
 	}
 	p.publish()
