@@ -97,8 +97,11 @@ func TestDisksFull(t *testing.T) {
 	load := startSpread(t, c.Kafka, seed)
 	load.add("wide", 4, false, false)
 	waitFor(t, "acknowledgements", 30*time.Second, func() bool { return load.acknowledged() > 2000 })
-	for _, d := range disks {
-		d.fill(48 * mebi)
+	// In steps, or the first node would follow the others' records until it has to stop.
+	for leave := int64(128); leave >= 48; leave -= 16 {
+		for _, d := range disks {
+			d.fill(leave * mebi)
+		}
 	}
 	for id := 1; id <= 3; id++ {
 		c.nearlyFull(id)
@@ -116,6 +119,8 @@ func TestDisksFull(t *testing.T) {
 	}
 	c.running()
 
+	// A follower that still lacks records could not fetch them onto a disk without a free byte.
+	waitFor(t, "the followers to catch up", time.Minute, func() bool { return c.threeInSync("wide", 4) })
 	for _, d := range disks {
 		d.fill(0)
 	}

@@ -258,8 +258,10 @@ func (c *cluster) measureSyncs(t *testing.T, topic string, partitions int, load 
 	waitFor(t, "the load", 5*time.Minute, func() bool { return acked.Load() > from+load.warm })
 
 	var tracers []*strace
+	var attached []time.Time // each counts from then on, which can be long before the window on a busy machine
 	for id := range c.Nodes {
 		tracers = append(tracers, c.trace(t, id+1, "-c", "-e", "trace="+syncCalls))
+		attached = append(attached, time.Now())
 	}
 	before := c.parts(t, "raftsman_disk_syncs_total", "part")
 	began, first, oldest := time.Now(), acked.Load(), c.oldestLogs(t)
@@ -276,8 +278,8 @@ func (c *cluster) measureSyncs(t *testing.T, topic string, partitions int, load 
 		rates.product += rates.parts[part]
 	}
 	rates.acked = float64(acked.Load()-first) / took
-	for _, s := range tracers {
-		rates.kernel += float64(s.calls(t)) / time.Since(began).Seconds()
+	for i, s := range tracers {
+		rates.kernel += float64(s.calls(t)) / time.Since(attached[i]).Seconds()
 	}
 	close(stop)
 	<-done
