@@ -74,6 +74,7 @@ func (in *Service) Run(ctx context.Context) {
 	wg.Go(func() { in.sweepSegments(ctx) })
 	wg.Go(func() { in.repairer.run(ctx) })
 	wg.Go(func() { in.repairer.announce(ctx) })
+	wg.Go(func() { in.removeExpired(ctx) })
 	in.scrubber.run(ctx)
 }
 

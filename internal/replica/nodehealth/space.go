@@ -106,17 +106,6 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 	}
 }
 
-// removeExpired frees what needs no snapshot while the disk has no room for one, until ctx ends.
-func (m *Monitor) removeExpired(ctx context.Context) {
-	for pace.Sleep(ctx, 2*spaceCheck) == nil {
-		if m.Disks.Data.State().Starved {
-			for _, p := range m.Replicas.Partitions() {
-				_ = p.Partition.Storage().RemoveExpired(0) // the next round tries again
-			}
-		}
-	}
-}
-
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -129,7 +118,7 @@ func (m *Monitor) checkSpace() health.Space {
 	data, wal := m.Disks.Data.Measure(), m.Disks.WAL.Measure()
 	err := m.SpaceError()
 	m.Host.SetTight(err != nil)
-	if data.Starved || m.EtcdState != nil && data.Free < datadir.EtcdFree {
+	if data.Starved || wal.Level >= diskspace.Full || m.EtcdState != nil && data.Free < datadir.EtcdFree {
 		m.Host.ReleaseReserve()
 	}
 	if full := err != nil; m.full.Swap(full) != full {

@@ -14,13 +14,21 @@ func (s *stager) makeRoom(p *Partition, leader seglog.State) {
 	if p == nil || s.cfg.Segments.Writer.Ledger().State().Level < diskspace.Full {
 		return
 	}
-	life, start := leader.Life(), leader.Start
+	life, start := leader.Life(), firstKept(leader)
 	if own := p.Storage().Life(); own < life {
 		life, start = own, math.MaxInt64
 	}
 	if err := p.Storage().removeExpired(life, start); err != nil {
 		p.logger.Warn("cannot remove expired segments from a full disk", "err", err)
 	}
+}
+
+// firstKept returns the offset below which a log has no records, not even expired ones.
+func firstKept(st seglog.State) int64 {
+	if len(st.Segments) > 0 {
+		return min(st.Start, st.Segments[0].Base)
+	}
+	return st.Start
 }
 
 // cost returns the bytes that a transfer has yet to fetch, and those that its installation frees.

@@ -55,13 +55,25 @@ func (st State) sealedEnd() int64 {
 	return st.Next
 }
 
-// withStartMarkers returns st without the sealed segments below the markers.
-func (st State) withStartMarkers(starts []segmentKey) State {
-	for _, start := range starts {
-		if LifeOf(start.generation) != st.Life() {
+// continuedBy returns the offsets and size of s, which may be zero, and rest together.
+func (s SegmentInfo) continuedBy(rest SegmentInfo) SegmentInfo {
+	if s.Bytes == 0 {
+		s.Base = rest.Base
+	}
+	return SegmentInfo{Base: s.Base, Bytes: s.Bytes + rest.Bytes, LastOffset: rest.LastOffset}
+}
+
+// withStartMarkers returns st without the segments below the markers.
+func (st State) withStartMarkers(markers []segmentKey) State {
+	for _, marker := range markers {
+		if LifeOf(marker.generation) != st.Life() {
 			continue
 		}
-		st.Start = max(st.Start, min(start.base, st.sealedEnd()))
+		start := marker.base
+		if n := len(st.Segments); n > 0 && !st.Sealed && start >= st.Next {
+			st.Removed, st.Segments = st.Removed.continuedBy(st.Segments[n-1]), nil
+		}
+		st.Start = max(st.Start, min(start, st.sealedEnd()))
 		for len(st.Segments) > 0 && st.Segments[0].LastOffset < st.Start {
 			st.Segments = st.Segments[1:]
 		}
@@ -72,30 +84,41 @@ func (st State) withStartMarkers(starts []segmentKey) State {
 // RemoveExpired removes segments below start, which must be a committed log start of that life, without waiting for a
 // manifest. It needs no free space, and does not wait for an Append, which may be waiting for space. The
 // segment that is active in the last durable manifest stays, with all later ones, because replay continues it.
-func (l *Log) RemoveExpired(life, start int64) error {
+func (l *Log) RemoveExpired(life, start int64) error { return l.removeExpired(life, start, false) }
+
+// RemoveAllExpired is RemoveExpired that also removes the active segment if the whole log lies below start.
+// start must not be inside a segment that the other replicas keep. Earlier releases cannot open the result.
+func (l *Log) RemoveAllExpired(life, start int64) error { return l.removeExpired(life, start, true) }
+
+func (l *Log) removeExpired(life, start int64, all bool) error {
 	defer l.tell()
-	if err := l.markExpired(life, start); err != nil {
+	if err := l.markExpired(life, start, all); err != nil {
 		return fmt.Errorf("remove expired segments in %s: %w", l.dir, err)
 	}
 	return l.reap()
 }
 
-func (l *Log) markExpired(life, start int64) error {
+func (l *Log) markExpired(life, start int64, all bool) error {
+	if all = all && l.appendMu.TryLock(); all {
+		defer l.appendMu.Unlock()
+	}
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if err := l.alive(); err != nil || life != l.Life() {
 		return err
 	}
 	l.mu.Lock()
-	start = min(start, l.durableSealed)
-	if n := len(l.segs); n > 0 {
-		start = min(start, l.segs[n-1].base) // an Append may be looking at the last one
+	if all = all && start >= l.next; all {
+		start = l.next
+	} else if start = min(start, l.durableSealed); len(l.segs) > 0 {
+		start = min(start, l.segs[len(l.segs)-1].base) // an Append may be looking at the last one
 	}
-	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool { return s.doomed || !s.sealed || s.last >= start })
+	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool { return s.doomed || !s.sealed && !all || s.last >= start })
+	if !slices.ContainsFunc(expired, func(s *segment) bool { return s.written > 0 }) {
+		l.mu.Unlock()
+		return nil // there may be no directory for a marker
+	}
 	l.mu.Unlock()
-	if len(expired) == 0 {
-		return nil
-	}
 	err := createStartMarker(l.fs, l.dir, l.keyAt(start))
 	if errors.Is(err, syscall.ENOSPC) { // not even an empty file fits; an index can be rebuilt
 		err = l.fs.Rename(expired[0].indexPath(), startMarker(l.dir, l.keyAt(start)))
@@ -110,7 +133,11 @@ func (l *Log) markExpired(life, start int64) error {
 	defer l.mu.Unlock()
 	l.startMarkers = append(l.startMarkers, l.keyAt(start))
 	l.start = max(l.start, start)
+	if all {
+		l.removed = l.activeInfoLocked()
+	}
 	for _, s := range expired {
+		l.sealLocked(s)
 		if !s.obsolete {
 			l.stale = append(l.stale, s)
 		}

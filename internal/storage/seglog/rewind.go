@@ -36,7 +36,7 @@ func (l *Log) Rewind(seq int64) {
 		s.obsolete = true
 	}
 	l.stale, l.segs = append(l.stale, l.segs...), nil
-	l.start, l.next, l.durableSealed = 0, 0, 0
+	l.start, l.next, l.durableSealed, l.removed = 0, 0, 0, SegmentInfo{}
 	l.compacted = Compacted{Seq: seq, Generation: l.life.Add(1) * generationsPerLife}
 }
 
