@@ -183,8 +183,8 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 	cd test/clients && go test -count=1 -parallel 8 -timeout 20m -v -run '^TestRecord$$' . -record
 
 .PHONY: simulate
-simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
-	$(SIMULATION) -run '^TestSimulation$$' $(ARGS)
+simulate: ## a cluster with its operator, then two that switch, in simulated time; RAFTSMAN_HOURS=20 of each, from RAFTSMAN_SEED=1 on
+	for kind in $(or $(RAFTSMAN_SWITCH),0 1); do RAFTSMAN_SWITCH=$$kind $(SIMULATION) -run '^TestSimulation$$' $(ARGS) || exit; done
 
 .PHONY: replay
 replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must be identical

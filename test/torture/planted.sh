@@ -2,7 +2,7 @@
 # Proves that `raftsman torture` finds bugs: for each patch in planted/, which puts one
 # plausible mistake into a copy of the code, nodes that are processes of the patched
 # binary are tortured by the unpatched one, with other seeds until it finds a violation.
-# Where a patch says so it is the simulation that must find it, with the operator if it names that.
+# Where a patch says so it is the simulation that must find it, with the operator or switches if it names those.
 #
 #   test/torture/planted.sh [NAME...]
 #
@@ -27,9 +27,10 @@ simulate() {
 	(cd "$work/tree" && overlay=$(go run ./internal/testkit/simgo) &&
 		go test ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
 	mkdir -p "$work/tmp"
-	local operator
+	local operator switch
+	switch=$(grep -c '^Found by the simulation of switches' "$patch" || true)
 	operator=$(grep -c '^Found by the simulation with the operator' "$patch" || true)
-	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator timeout "$limit" \
+	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator RAFTSMAN_SWITCH=$switch timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
 	sed -nE 's/^ +run_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }

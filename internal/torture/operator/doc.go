@@ -13,4 +13,9 @@
 // rules.go to the history. Procedures that lose a majority first pause the load and wait until all
 // replicas are equal. None of the load's records may then be lost, so the history's checker stays strict.
 // Only the ledger has records that a survivor has missed.
+//
+// # Drills
+//
+// A [Drill] is a run of its own, with two clusters that exchange their roles. It has its own load and checks,
+// because the history's checker knows one cluster, which never loses a record.
 package operator

@@ -255,9 +255,13 @@ func (o *operator) runAt(ctx context.Context, site torture.Site, args ...string)
 
 // await repeats an attempt until it succeeds or the timeout is over, and returns its last error.
 func (o *operator) await(ctx context.Context, attempt func(context.Context) error) error {
+	return await(ctx, o.Timeout, attempt)
+}
+
+func await(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
 	backoff := pace.Backoff{Min: 250 * time.Millisecond, Max: 4 * time.Second}
-	for deadline := time.Now().Add(o.Timeout); ; {
-		limited, cancel := context.WithTimeout(ctx, o.Timeout)
+	for deadline := time.Now().Add(timeout); ; {
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		err := attempt(limited)
 		if cancel(); err == nil || time.Now().After(deadline) || pace.Sleep(ctx, backoff.Next()) != nil {
 			return err

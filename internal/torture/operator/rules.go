@@ -50,6 +50,12 @@ const (
 	mirrorsRefuse rule = "mirror-writable"
 	// A group's offset follows the source's, and is never ahead of its copied input or output.
 	offsetsFollow rule = "mirror-offset-wrong"
+	// Only one of two clusters takes writes, except from a forced promotion until the failback.
+	oneWriter rule = "both-writable"
+	// A transaction's records and offsets are all committed, or none.
+	transactionsAreWhole rule = "torn-transaction"
+	// A switch neither loses a group's committed offset, nor lets the group skip a record.
+	offsetsStay rule = "commit-lost"
 )
 
 type violation struct {

@@ -41,7 +41,7 @@ const (
 	walVolume   = "/wal"
 )
 
-// The hosts that are not nodes. A node's host is its id.
+// The hosts that are not nodes.
 const (
 	etcdHost    simnet.Host = 0
 	sourceHost  simnet.Host = 240 // the cluster that mirrors copy
@@ -54,6 +54,7 @@ type cluster struct {
 	etcd *etcd
 	tune func(*node.Config) // may be nil
 	last simnet.Host        // of the newest node
+	base simnet.Host        // a node's host is its id plus this
 
 	store  *torture.Store // may be nil
 	source *member        // of mirrors; may be nil
@@ -93,7 +94,7 @@ type running struct {
 func start(nodes, etcdMembers int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
 	c := &cluster{net: simnet.New(seed), tune: tune}
 	var err error
-	if c.etcd, err = startEtcd(c.net, dir, etcdMembers); err != nil {
+	if c.etcd, err = startEtcd(c.net, dir, etcdHosts[:etcdMembers]); err != nil {
 		return nil, err
 	}
 	for i := range nodes {
@@ -126,7 +127,7 @@ func (m *member) start() error {
 	}
 	host := m.at.Addr(0).IP.String()
 	cfg := node.Config{
-		NodeID: int32(m.at), DataDir: dataDir, WALDir: m.walDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
+		NodeID: m.ID(), DataDir: dataDir, WALDir: m.walDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: minFreeDisk,

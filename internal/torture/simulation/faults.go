@@ -85,7 +85,11 @@ func (c *cluster) down(nodes []*member, end func([]*member) error) (string, func
 
 // crash takes the power from nodes, from all of them at once.
 func (c *cluster) crash(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
-	return c.down(c.some(rnd), func(nodes []*member) error {
+	return c.crashAll(c.some(rnd), rnd)
+}
+
+func (c *cluster) crashAll(nodes []*member, rnd *rand.Rand) (string, func() error, error) {
+	return c.down(nodes, func(nodes []*member) error {
 		for _, m := range nodes {
 			m.powerOff(rnd)
 		}
@@ -304,7 +308,7 @@ func (c *cluster) revoke(ctx context.Context, rnd *rand.Rand) (string, func() er
 	defer cancel()
 	chosen, revoked := c.some(rnd), 0
 	for _, m := range chosen {
-		got, err := c.etcd.client.Get(ctx, fmt.Sprintf("/raftsman/%s/nodes/%d", clusterName, m.at))
+		got, err := c.etcd.client.Get(ctx, fmt.Sprintf("/raftsman/%s/nodes/%d", clusterName, m.ID()))
 		if err != nil {
 			return "", nil, err
 		}

@@ -71,8 +71,12 @@ func TestSchedule(t *testing.T) {
 	}
 	seed, length, dir := testseed.For(t), wantedLength(t), t.TempDir()
 	t.Logf("%+v", newVariant(seed))
+	run := schedule
+	if os.Getenv(drillVariable) == "1" {
+		run = drill
+	}
 	inSimulatedTime(t, func(t *testing.T) {
-		report, err := schedule(t.Context(), seed, length, dir, filepath.Join(results, historyFile))
+		report, err := run(t.Context(), seed, length, dir, filepath.Join(results, historyFile))
 		if report == nil {
 			t.Fatal(err)
 		}

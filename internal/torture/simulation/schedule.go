@@ -107,7 +107,7 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 // command runs a schedule again.
 func command(seed uint64, length time.Duration) string {
 	var settings string
-	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS", "RAFTSMAN_OPERATOR"} {
+	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS", "RAFTSMAN_OPERATOR", drillVariable} {
 		if v := os.Getenv(name); v != "" {
 			settings += name + "=" + v + " "
 		}

@@ -87,6 +87,6 @@ func (c *cluster) Goroutines() (string, error) {
 	return stacks.String(), err
 }
 
-func (m *member) ID() int32          { return int32(m.at) }
+func (m *member) ID() int32          { return int32(m.at - m.c.base) }
 func (m *member) HTTPAddr() string   { return m.at.Addr(8080).String() }
 func (m *member) Disk() torture.Disk { return torture.Disk{FS: m.disk, Dir: dataDir} }
