@@ -11,6 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -102,6 +105,11 @@ func (d *drill) run(ctx context.Context) error {
 }
 
 func (d *drill) setUp(ctx context.Context) error {
+	for i := range d.Sites {
+		if err := await(ctx, d.Timeout, func(ctx context.Context) error { return d.limitCoordinators(ctx, &d.Sites[i]) }); err != nil {
+			return err
+		}
+	}
 	const topic = "topic create --if-not-exists --replication-factor 3 -c segment.ms=60000 "
 	const tiering = "topic alter " + tieredTopic + " -c remote.storage.enable=true -c local.retention.bytes=0"
 	for _, step := range []struct {
@@ -123,6 +131,16 @@ func (d *drill) setUp(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (d *drill) limitCoordinators(ctx context.Context, at *DrillSite) error {
+	return d.withClient(ctx, at, func(k *kgo.Client) error {
+		altered, err := kadm.NewClient(k).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "transaction.state.log.num.partitions", Value: new("2")}})
+		for _, a := range altered {
+			err = cmp.Or(err, a.Err)
+		}
+		return err
+	})
 }
 
 // round ends with one primary, and a standby that follows it.

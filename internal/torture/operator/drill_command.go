@@ -58,7 +58,7 @@ func (d *drill) command(ctx context.Context, at *DrillSite, line string, f fate)
 				r.reverse(at)
 			}
 		})
-		if rand.IntN(3) == 0 {
+		if rand.IntN(2) == 0 {
 			d.cue()
 		}
 		return nil

@@ -100,7 +100,7 @@ func unlessNoGroup(err error) error {
 func (d *drill) member(g *drillGroup, options func(*rand.Rand) []kgo.Opt) worker {
 	g.confirmed, g.seen, d.groups = groupOffsets{}, map[string]bool{}, append(d.groups, g)
 	return worker{options: options, forget: func() { clear(g.confirmed) }, run: func(ctx context.Context, s session) error {
-		for earlier := maps.Clone(g.confirmed); pace.Sleep(ctx, upTo(s.rnd, 3*time.Second)) == nil; {
+		for earlier := maps.Clone(g.confirmed); pace.Sleep(ctx, upTo(s.rnd, 5*time.Second)) == nil; {
 			records := s.PollFetches(ctx).Records()
 			for _, r := range records {
 				g.seen[string(r.Value)] = true

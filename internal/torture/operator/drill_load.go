@@ -145,7 +145,7 @@ func (d *drill) pickPartition(rnd *rand.Rand) cluster.TopicPartition {
 
 func (d *drill) produceInOrder(ctx context.Context, s session) (err error) {
 	for err == nil {
-		err = cmp.Or(d.produce(ctx, s.Client, &write{site: s.home, era: s.era}, d.pickPartition(s.rnd), s.rnd), pace.Sleep(ctx, upTo(s.rnd, 2*time.Second)))
+		err = cmp.Or(d.produce(ctx, s.Client, &write{site: s.home, era: s.era}, d.pickPartition(s.rnd), s.rnd), pace.Sleep(ctx, upTo(s.rnd, 4*time.Second)))
 	}
 	return err
 }

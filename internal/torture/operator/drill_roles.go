@@ -114,11 +114,11 @@ func (d *drill) startWatch(ctx context.Context) (stop func()) {
 	return d.start(ctx, tasks)
 }
 
-// probe writes about every 3 s, and five times a second after each step of a switch.
+// probe writes about every 5 s, and five times a second after each step of a switch.
 func (d *drill) probe(ctx context.Context, k *kgo.Client, s *DrillSite, tp cluster.TopicPartition, rnd *rand.Rand) (err error) {
 	for tick := 0; err == nil && pace.Sleep(ctx, upTo(rnd, 400*time.Millisecond)) == nil; tick++ {
 		r, sent := d.currentRoles(), time.Now()
-		if s != r.closed && (r.resting || r.idle == tp.Topic) || tick%15 > 0 && time.Since(r.lastStep) > 3*time.Second {
+		if s != r.closed && (r.resting || r.idle == tp.Topic) || tick%25 > 0 && time.Since(r.lastStep) > 2*time.Second {
 			continue
 		}
 		w := &write{site: s, era: r.era, mayRepeat: true}

@@ -41,7 +41,7 @@ func (t *transactor) work(ctx context.Context, s session) error {
 		if err = t.transact(ctx, s); time.Since(began) > stepTimeout {
 			break // a new epoch fences the requests that have timed out; see KAFKA-17754
 		}
-		err = cmp.Or(err, pace.Sleep(ctx, upTo(s.rnd, 4*time.Second)))
+		err = cmp.Or(err, pace.Sleep(ctx, upTo(s.rnd, 8*time.Second)))
 	}
 	return err
 }

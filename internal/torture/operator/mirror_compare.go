@@ -22,7 +22,11 @@ type entry struct {
 }
 
 func entryOf(r *kgo.Record) entry {
-	return entry{string(r.Key), string(r.Value), r.Timestamp.UnixMilli(), r.Attrs.IsControl()}
+	e := entry{string(r.Key), string(r.Value), r.Timestamp.UnixMilli(), r.Attrs.IsControl()}
+	if e.marker {
+		e.value = e.value[:min(len(e.value), 6)] // each log has its own record.AbortLink
+	}
+	return e
 }
 
 // contents is what a reader gets from a partition.

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/raftsman/raftsman/internal/cli"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/simnet"
@@ -69,6 +71,9 @@ func (c *cluster) startSite(v variant) error {
 	c.tune = func(cfg *node.Config) {
 		v.apply(cfg)
 		cfg.ObjectStore = objects
+		// Six nodes cost enough without gateways, the console's history of metrics, and constant maintenance.
+		cfg.KafkaGatewayAddr, cfg.Registerer = "", struct{ prometheus.Registerer }{cfg.Registerer}
+		cfg.Groups.TopicPartitions, cfg.UpkeepInterval, cfg.ScrubPause = 2, 0, 0
 	}
 	for i := 0; i < 3 && err == nil; i++ {
 		_, err = c.Add(fmt.Sprint("r", i+1), 0)

@@ -55,7 +55,7 @@ func TestMirroring(t *testing.T) {
 // TestSwitching switches between two clusters under faults.
 func TestSwitching(t *testing.T) {
 	t.Setenv(drillVariable, "1")
-	report := one(t, testseed.For(t), 10*time.Minute)
+	report := one(t, testseed.For(t), 5*time.Minute)
 	for _, step := range []string{"inspections", "commits of readers", "commits of queue", "commits of transactor-1", "commits of transactor-2"} {
 		if report != nil && report.Steps[step] == 0 {
 			t.Errorf("the run has no %s: %v", step, report.Steps)
