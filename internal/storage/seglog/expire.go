@@ -113,7 +113,9 @@ func (l *Log) markExpired(life, start int64, all bool) error {
 	} else if start = min(start, l.durableSealed); len(l.segs) > 0 {
 		start = min(start, l.segs[len(l.segs)-1].base) // an Append may be looking at the last one
 	}
-	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool { return s.doomed || !s.sealed && !all || s.last >= start })
+	expired := slices.DeleteFunc(slices.Concat(l.stale, l.segs), func(s *segment) bool {
+		return s.doomed || !s.sealed && !all || s.last >= start || LifeOf(s.generation) != life // which the marker does not cover
+	})
 	if !slices.ContainsFunc(expired, func(s *segment) bool { return s.written > 0 }) {
 		l.mu.Unlock()
 		return nil // there may be no directory for a marker

@@ -15,7 +15,9 @@ func TestRewindKeepsFilesUntilTheNextManifest(t *testing.T) {
 	r.add(6)
 	expect.NoError(t, r.SyncTo(old), r.RemoveObsolete(old), r.SyncTo(r.State()), r.RemoveExpired(1, 4))
 	r.holds(0, 6)
+	expect.NoError(t, r.RemoveAllExpired(1, 6))
 	r.crash(old)
+	expect.NoError(t, r.disk.Remove(startMarker("log", segmentKey{6, generationsPerLife})))
 	r.holds(0, 10)
 
 	r.Rewind(1)
