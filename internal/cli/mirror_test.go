@@ -89,7 +89,7 @@ func TestCommandsOfMirrors(t *testing.T) {
 	expect(exitcode.Usage, create+"admin --exclude [", "--exclude")
 	expect(0, create+"admin --validate-only --topics payments", "disk needed 0")
 	expect(exitcode.Refused, create+"admin --validate-only --topics payments --config remote.storage.enable=true", "cannot be tiered")
-	expect(0, create+"admin --validate-only --topics payments --acls", "would grant access to topic a_b", "this cluster is not secured")
+	expect(0, create+"admin --validate-only --topics payments --acls", "is copied for each mirrored topic only", "this cluster is not secured")
 	expect(0, "mirror status", "no mirrors")
 
 	try(mirrorCases[:5])
