@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // setGroups sets the offsets in a/0 of consumer groups, and of share groups with "-share" after their names.
@@ -97,4 +98,23 @@ func TestShareSettingsFollowUnlessSetLocally(t *testing.T) {
 	b.status("a", "group-settings-differ")
 	b.configureGroup("q", config.ShareDeliveryLimit, nil)
 	b.key("config/groups/q", `limit":"4"`)
+}
+
+func TestOffsetsFollowWhileASourceNodeIsDown(t *testing.T) {
+	t.Parallel()
+	source, standby := startSite(t, 3, func(cfg *node.Config) { cfg.DrainTimeout = -1 }), startSite(t, 1, nil)
+	source.must(source.admin.CreateTopic(t.Context(), 1, 3, nil, "a"))
+	source.must(source.admin.CreateTopic(t.Context(), 3, 1, nil, "a-idle"))
+	for index := range int32(3) {
+		source.write("a-idle", index, 0)
+	}
+	source.write("a", 0, 0)
+	source.setGroups(1, "old")
+	standby.mirror("a", source)
+	standby.awaitGroups("old=1")
+	source.Stop(3)
+	source.write("a", 0, 1)
+	source.setGroups(2, "old", "new")
+	standby.awaitGroups("old=2 new=2")
+	standby.status("a", "is offline at the source")
 }

@@ -50,10 +50,8 @@ func (s *Service) NewFollower() *Follower {
 type Result struct {
 	Groups   []report.Group // by name
 	Findings []report.Finding
-	// Current says that the offsets that this round read are all stored, or need not be. While some
-	// topics are being promoted, only their offsets count.
-	Current bool
-	// Unknown says why some groups could not be read, or is "".
+	// Unknown says why some groups could not be read, or is "". If it is, and no group is behind,
+	// the offsets that this round read are all stored, or need not be.
 	Unknown string
 }
 
@@ -90,7 +88,7 @@ func (f *Follower) sync(ctx context.Context, client *kgo.Client, r *round) (Resu
 	}
 	// A switch is decided by one round. Otherwise the next one makes up for this.
 	if f.coordinators = r.coordinators; r.switching && doubt != nil {
-		result.Current, result.Unknown = false, cmp.Or(result.Unknown, doubt.Error())
+		result.Unknown = cmp.Or(result.Unknown, doubt.Error())
 	}
 	return result, nil
 }
@@ -107,17 +105,12 @@ func (f *Follower) store(ctx context.Context, r *round) Result {
 	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
 		msg.Commits = append(msg.Commits, f.commitOf(r, name))
 	}
-	outcomes, promoting := f.deliver(ctx, msg), r.promoting()
-	result := Result{Current: r.incomplete == nil, Findings: r.findings()}
+	outcomes, result := f.deliver(ctx, msg), Result{Findings: r.findings()}
 	if r.incomplete != nil {
 		result.Unknown = r.incomplete.Error()
 	}
 	for _, c := range msg.Commits {
-		status, missing := f.conclude(r, c, outcomeOf(outcomes, c), obstacle)
-		result.Groups = append(result.Groups, status)
-		if slices.ContainsFunc(missing, func(p partition) bool { return len(promoting) == 0 || promoting[p.topic] }) {
-			result.Current = false
-		}
+		result.Groups = append(result.Groups, f.conclude(r, c, outcomeOf(outcomes, c), obstacle))
 	}
 	if f.pending != nil && f.now().Sub(f.pending.taken) >= delayWarning {
 		result.Findings = append(result.Findings, warning("offsets-delayed", fmt.Sprintf("group offsets have waited for more than %v: %s", delayWarning, obstacle)))
@@ -125,10 +118,10 @@ func (f *Follower) store(ctx context.Context, r *round) Result {
 	return result
 }
 
-// conclude takes in the outcome of a commit, and returns the results of round.status.
-func (f *Follower) conclude(r *round, c commit, o outcome, obstacle string) (g report.Group, missing []partition) {
+// conclude takes in the outcome of a commit, and describes its group.
+func (f *Follower) conclude(r *round, c commit, o outcome, obstacle string) report.Group {
 	d, h := r.compare(c, o), f.groups[string(c.Group)]
-	g, missing = r.status(c, o, d, obstacle)
+	g, missing := r.status(c, o, d, obstacle)
 	h.record(d.stored, o.InUse)
 	f.waits.following = f.waits.following || d.started
 	r.retry = r.retry || r.replaces() && !o.InUse && len(missing) > 0 && c.surprised(o)
@@ -145,13 +138,13 @@ func (f *Follower) conclude(r *round, c commit, o outcome, obstacle string) (g r
 	})
 	if len(behind) == 0 {
 		h.asOf = f.now()
-		return g, nil
+		return g
 	}
 	if hasReached && f.reached != nil && f.reached.taken.After(h.asOf) {
 		h.asOf = f.reached.taken
 	}
 	g.Behind, g.BehindSeconds = topicsOf(behind), max(f.now().Sub(h.asOf).Seconds(), 0)
-	return g, missing
+	return g
 }
 
 // advance updates the snapshots, and says what the pending one waits for.
@@ -215,15 +208,4 @@ func (r *round) message() message {
 		return message{Mirror: r.name}
 	}
 	return message{Mirror: r.name, Replace: r.view.Mirrors[r.name].ModRevision}
-}
-
-// promoting returns the topics that are being promoted.
-func (r *round) promoting() map[string]bool {
-	topics := map[string]bool{}
-	for name := range r.topicIDs {
-		if r.view.Topics.Get(name).Mirror.State == cluster.TopicPromoting {
-			topics[name] = true
-		}
-	}
-	return topics
 }

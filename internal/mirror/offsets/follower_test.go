@@ -82,7 +82,8 @@ func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent 
 	}
 	r.adjust(one)
 	got := r.follower.store(r.Context(), one)
-	if r.stored != wantStored || got.Current != wantCurrent {
+	current := got.Unknown == "" && (len(got.Groups) == 0 || len(got.Groups[0].Behind) == 0)
+	if r.stored != wantStored || current != wantCurrent {
 		r.Fatalf("stored %d with %+v, want %d and %v", r.stored, got, wantStored, wantCurrent)
 	}
 	return got
@@ -131,15 +132,15 @@ func TestWhichPartitionsCount(t *testing.T) {
 	}
 	check(10, 7, true, func(*rig) {})
 	check(10, 7, false, func(r *rig) { r.failure = errors.New("a broker is down") })
-	check(10, unknown, true, func(r *rig) { r.states[in] = report.Halted })
-	check(10, unknown, true, func(r *rig) { r.source.Topics[0].TopicID = uuid.New() })
-	check(10, unknown, true, func(r *rig) { r.source.ClusterID = new("other") })
+	check(10, unknown, false, func(r *rig) { r.states[in] = report.Halted })
+	check(10, unknown, false, func(r *rig) { r.source.Topics[0].TopicID = uuid.New() })
+	check(10, unknown, false, func(r *rig) { r.source.ClusterID = new("other") })
 	check(10, unknown, true, func(r *rig) { r.edit(in, func(m *cluster.TopicMirror) { m.Name = "other" }) })
 	check(10, unknown, true, func(r *rig) { r.edit(in, func(m *cluster.TopicMirror) { m.State = cluster.TopicPromoted }) })
 	check(10, unknown, false, func(r *rig) { r.states[out] = report.Starting })
 	check(0, unknown, false, func(r *rig) { r.source.Topics = r.source.Topics[:1] })
 	check(0, 7, true, func(r *rig) { r.states[out] = report.Halted })
-	check(0, unknown, true, func(r *rig) { r.edit(out, func(m *cluster.TopicMirror) { m.State = cluster.TopicPromoting }) })
+	check(0, unknown, false, func(r *rig) { r.edit(out, func(m *cluster.TopicMirror) { m.State = cluster.TopicPromoting }) })
 	check(0, unknown, false, func(r *rig) { r.edit(in, func(m *cluster.TopicMirror) { m.State = cluster.TopicPromoting }) })
 }
 

@@ -44,6 +44,7 @@ type mirror struct {
 
 	exists    bool        // its creation was confirmed
 	promoting atomic.Bool // a promotion was requested
+	synced    atomic.Bool // an inspection has found the copy complete
 	forced    bool
 	copied    map[cluster.TopicPartition]int64 // ends that an inspection has seen
 	own       map[location]entry               // acknowledged local records, guarded by operator.probing

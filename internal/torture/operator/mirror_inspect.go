@@ -47,6 +47,7 @@ func (m *mirror) probe(ctx context.Context) error {
 	if m.writeLocally(ctx, m.local, tp) == nil && !m.promoting.Load() {
 		return violates(mirrorsRefuse, fmt.Errorf("%s has accepted a record before its promotion", tp))
 	}
+	synced := m.synced.Load()
 	offset, err := m.localOffset(ctx)
 	if err != nil || offset == 0 {
 		return nil
@@ -58,7 +59,9 @@ func (m *mirror) probe(ctx context.Context) error {
 		if !committed {
 			return violates(offsetsFollow, fmt.Errorf("the group has offset %d, which it never committed at the source", offset))
 		}
-		needed[m.compacted] = output.(int64)
+		if synced { // offsets need not wait for a first copy
+			needed[m.compacted] = output.(int64)
+		}
 	}
 	for topic, want := range needed {
 		if end, ok := ends.Lookup(topic, 0); ok && end.Err == nil && end.Offset < want {
@@ -114,7 +117,10 @@ func (o *operator) awaitCopy(ctx context.Context) error {
 		if err != nil || status.Lag == nil || *status.Lag > 0 {
 			return cmp.Or(err, violates(mirrorsRun, fmt.Errorf("the mirror does not catch up: %+v", status)))
 		}
-		return o.mirror.compare(ctx, nil)
+		if err = o.mirror.compare(ctx, nil); err == nil {
+			o.mirror.synced.Store(true)
+		}
+		return err
 	}))
 }
 
