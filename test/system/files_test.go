@@ -106,10 +106,11 @@ func (c *cluster) compareSegments(topic string, atLeast int64) {
 			size = bytes
 			last += fmt.Sprintf("node %d: %d bytes in %d files, sha256 %.12s\n", id, bytes, files, sum)
 		}
-		if time.Now().After(deadline) {
+		equal := len(sums) == 1 && size >= atLeast
+		if !equal && time.Now().After(deadline) {
 			c.t.Fatalf("segments differ or are too few (wanted %d bytes):\n%s", atLeast, last)
 		}
-		return len(sums) == 1 && size >= atLeast
+		return equal
 	})
 	c.t.Logf("segments hold the same bytes:\n%s", last)
 }
