@@ -37,6 +37,12 @@ func (r *round) settlePromotion(ctx context.Context) {
 	}
 	var topics []cluster.TopicName
 	var states []cluster.MirrorTopicState
+	var ahead map[string]int64
+	if m.Decided() && !m.Sealing() && r.view.SwitchLevel() == nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Second) // producers wait
+		ahead = aheadIn(r.view, r.gather(ctx, r.view, r.name))
+		cancel()
+	}
 	opened := r.openedTopics()
 	for _, name := range activeTopics(r.view, r.name) {
 		t, state := r.view.Topics.Get(name), wantedState(m, name)
@@ -51,7 +57,9 @@ func (r *round) settlePromotion(ctx context.Context) {
 		if t.Mirror.State == cluster.TopicSealed && !m.Sealing() { // it has no counterpart
 			t.Mirror = t.Mirror.Detached()
 		}
-		t.Mirror.State = states[i]
+		if t.Mirror.State = states[i]; m.Promote.Selects(topics[i].Name) {
+			t.Mirror.Generation = max(t.Mirror.Generation, ahead[t.ID])
+		}
 		return nil
 	})
 	r.wrote(ctx, rev, errs...)
@@ -77,6 +85,21 @@ func (r *round) openedTopics() map[string]int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.opened
+}
+
+// aheadIn returns, by topic id, the generations that logs have and the metadata lacks, as after a restore of
+// etcd. Such a log would ignore a promotion in the metadata's generation.
+func aheadIn(v *cluster.View, local map[string][]report.Partition) map[string]int64 {
+	ids := map[string]int64{}
+	for name, partitions := range local {
+		t := v.Topics.Get(name)
+		for _, p := range partitions {
+			if p.Generation > max(t.Mirror.Generation, ids[t.ID]) {
+				ids[t.ID] = p.Generation
+			}
+		}
+	}
+	return ids
 }
 
 // openedIn returns the generations of the unpromoted topics that have a promoted partition, by id.

@@ -37,7 +37,12 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 		if err := v.CanSwitch(name, site.Mirror); err != nil {
 			site.Obstacle = err.Error()
 		}
-		site.Topics = v.MirrorTopics(name)
+		site.Topics, site.Held = v.MirrorTopics(name), map[string]cluster.TopicMirror{}
+		for topic, t := range v.Topics.All() {
+			if t.Mirror.Active() && (t.Mirror.Name != name || site.Mirror.ID == "") {
+				site.Held[topic] = t.Mirror
+			}
+		}
 		return site, nil
 	case switchover.Check:
 		return s.checkReverse(ctx, v, name, req)
@@ -52,8 +57,8 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 	case switchover.Unseal:
 		step = req.Switch.Unseal
 	case switchover.Cancel:
-		if len(openedIn(v, s.gather(ctx, v, name))) > 0 { // etcd was restored from before the promotion
-			return site, cluster.ErrSwitchDecided
+		if err := s.checkUnopened(ctx, v, name, req.Switch.ID); err != nil {
+			return site, err
 		}
 		step = req.Switch.Cancel
 	}
@@ -63,6 +68,24 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 		s.opts.Store.CatchUp(ctx, rev)
 	}
 	return site, err
+}
+
+// checkUnopened asks the partitions before a cancellation, because etcd may have been restored from before the
+// promotion. All must respond only if the mirror does not know the switch: an offline one is a reason to cancel.
+func (s *Service) checkUnopened(ctx context.Context, v *cluster.View, name, id string) error {
+	local, known := s.gather(ctx, v, name), v.Mirrors[name].Switch
+	if len(openedIn(v, local)) > 0 {
+		return cluster.ErrSwitchDecided
+	}
+	if id == "" || id == known.ID || id == known.Replaces {
+		return nil
+	}
+	for _, topic := range slices.Sorted(maps.Keys(local)) {
+		if i := slices.IndexFunc(local[topic], func(p report.Partition) bool { return p.Leader == noLeader }); i >= 0 {
+			return fmt.Errorf("%w: the metadata lacks this switch, so %s/%d may be promoted: try again once it has a leader", cluster.ErrMirrorBusy, topic, i)
+		}
+	}
+	return nil
 }
 
 // checkReverse tries, without a change, whether this cluster can be sealed and then follow its standby.

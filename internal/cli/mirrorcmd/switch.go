@@ -86,7 +86,7 @@ func (s *switching) run(cmd *cobra.Command, name string) error {
 	if s.cancel {
 		found, err := d.Cancel(cmd.Context())
 		if shown.End(); err != nil {
-			return switchFailure(cmd, err)
+			return switchFailure(cmd, d, err)
 		}
 		done, text := httpapi.MirrorChanged{Name: name, Result: "cancelled"}, "the switch is cancelled, and the source is writable"
 		if !found {
@@ -96,7 +96,7 @@ func (s *switching) run(cmd *cobra.Command, name string) error {
 	}
 	res, err := d.Run(cmd.Context())
 	if shown.End(); err != nil {
-		return switchFailure(cmd, err)
+		return switchFailure(cmd, d, err)
 	}
 	if err := output.Render(cmd, s.format, res, func(w io.Writer) { switchTable(w, res) }); err != nil || res.Halted+res.Sealed == 0 {
 		return err
@@ -131,12 +131,14 @@ func (s *switching) driver(cmd *cobra.Command, name string) (*switchover.Driver,
 	}, nil
 }
 
-func switchFailure(cmd *cobra.Command, err error) error {
+func switchFailure(cmd *cobra.Command, d *switchover.Driver, err error) error {
 	switch {
 	case exitcode.Chosen(err):
 		return err
 	case errors.Is(err, switchover.ErrCancelled):
 		return exitcode.With(exitcode.Cancelled, err)
+	case cmd.Context().Err() != nil && d.Writable():
+		return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: %w; this cluster is the primary, but has no standby yet: run the command again", cmdutil.WhyEnded(cmd), err))
 	case cmd.Context().Err() != nil:
 		return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: %w; both clusters may be read-only: run the command again, with --cancel to undo the switch", cmdutil.WhyEnded(cmd), err))
 	case errors.As(err, new(switchover.Refusal)):

@@ -227,7 +227,7 @@ func (m metadata) route(p *progress) (to route, err error) {
 	case t.id != p.sourceTopic:
 		err = obstaclef("the topic was deleted and recreated at the source: its id is %s, not %s", t.id, p.sourceTopic)
 	case !exists:
-		err = obstaclef("the source's topic has no such partition")
+		err = obstaclef("the source's topic has no such partition: add it there")
 	case to.addr == "":
 		err = errors.New("the partition has no leader at the source")
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,9 @@ func (d *Driver) look(ctx context.Context) (err error) {
 		return refusef("this cluster has no mirror %s; run the command on the cluster that is to become the primary", d.Name)
 	}
 	d.ReverseName = cmp.Or(d.ReverseName, m.Switch.Peer, d.Name+"-reverse")
+	if m.Switching() && d.ReverseName != m.Switch.Peer {
+		return refusef("the switch has begun with --reverse-name %s", m.Switch.Peer)
+	}
 	if d.source, err = d.Source.Switch(ctx, d.ReverseName, Request{Step: Look}); err != nil {
 		return err
 	}
@@ -40,13 +44,22 @@ func (d *Driver) begin(ctx context.Context) (s cluster.Switch, err error) {
 	m, rev := d.target.Mirror, d.source.Mirror
 	prepared := m.Switch.State == cluster.SwitchPrepared
 	switch {
+	case prepared && rev.Promoted && m.Promoted && rev.Switch.ID == m.Switch.ID && rev.Switch.State == cluster.SwitchSealed:
+		return s, refusef("both clusters were made writable: to keep the source's records, delete mirror %s and its topics here, which destroys "+
+			"their records, and create the mirror again; to keep this cluster's, delete mirror %s there, and run this command again", d.Name, d.ReverseName)
 	case prepared && rev.Promoted && m.Promoted && rev.Switch.ID != m.Switch.Replaces:
 		return s, refusef("the source was promoted after this cluster: to keep its records, run raftsman mirror switch %s there; "+
 			"to keep this cluster's instead, first delete that mirror there", d.ReverseName)
 	case prepared && rev.Switch.ID == m.Switch.ID:
 		return m.Switch, nil
-	case !prepared && d.target.Obstacle != "":
+	case !m.Switching() && d.target.Obstacle != "":
 		return s, Refusal{errors.New(d.target.Obstacle)}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(d.target.Held)) {
+		if m.Matches(topic) {
+			return s, refusef("topic %s belongs to mirror %s, so a switch back could not seal it: leave that mirror's topics out with raftsman mirror update %s --exclude",
+				topic, d.target.Held[topic].Name, d.Name)
+		}
 	}
 	def, err := d.awaitReady(ctx)
 	if err != nil {

@@ -47,7 +47,11 @@ type Driver struct {
 
 	target, source Site
 	sealedAt       time.Time // zero unless this driver has stopped the writes
+	writable       bool
 }
+
+// Writable reports whether Run has found the target promoted, even if it failed afterwards.
+func (d *Driver) Writable() bool { return d.writable }
 
 // Result describes a switch whose target is writable.
 type Result struct {
@@ -72,6 +76,7 @@ func (d *Driver) Run(ctx context.Context) (res Result, err error) {
 			return res, err
 		}
 	}
+	d.writable = true
 	err = d.retry(ctx, func() error { return d.following(ctx, &res) })
 	return res, err
 }
@@ -87,6 +92,7 @@ func (d *Driver) exchange(ctx context.Context, res *Result) error {
 	if !d.sealedAt.IsZero() && !d.target.Mirror.Promoted {
 		res.ReadOnlySeconds = new(time.Since(d.sealedAt).Seconds())
 	}
+	d.writable = true
 	d.Passed("this cluster is writable: restart the clients with its addresses")
 	if err := d.retry(ctx, func() error { _, err := d.sealedEnds(ctx, s); return err }); err != nil {
 		return err
@@ -171,6 +177,15 @@ func count(m report.Mirror) (partitions int) {
 func (d *Driver) Cancel(ctx context.Context) (found bool, err error) {
 	if err := d.look(ctx); err != nil {
 		return false, err
+	}
+	for _, topic := range d.target.Topics {
+		switch held := d.source.Held[topic]; {
+		case held.State != cluster.TopicSealed || held.ClusterID != d.target.ClusterID:
+		case held.Name != d.ReverseName:
+			return false, refusef("another mirror has sealed the source's topic %s: use --reverse-name %s", topic, held.Name)
+		default:
+			return false, refusef("the source is sealed, and the key of its mirror %s is missing in etcd: run the switch without --cancel", held.Name)
+		}
 	}
 	var s cluster.Switch
 	rev := d.source.Mirror

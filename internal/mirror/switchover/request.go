@@ -72,6 +72,8 @@ type Site struct {
 	Brokers   []string       `json:"brokers,omitempty"`
 	// Topics are the mirror's after Look, and those that would be sealed after Check. They are sorted.
 	Topics []string `json:"topics,omitempty"`
+	// Held has, after Look, the unpromoted topics of other mirrors, and of this one if its key is missing.
+	Held map[string]cluster.TopicMirror `json:"held,omitempty"`
 	// Readable are the sorted topics of the target that the reverse mirror can copy.
 	Readable []string `json:"readable,omitempty"`
 	// Obstacle says why a new switch should not begin.
