@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/loss"
@@ -62,11 +63,14 @@ func (r *round) promotionLoss(local map[string][]report.Partition) report.Loss {
 // reading returns what the round has found so far.
 func (r *round) reading() *loss.Reading {
 	read := &loss.Reading{Groups: r.behind, GroupsUnread: r.groupsUnread, Lags: r.lags}
+	if !r.pausedAt.IsZero() {
+		read.SinceResume = max(time.Since(r.pausedAt).Seconds(), 1)
+	}
 	for _, t := range slices.Concat(r.plan.create, r.plan.update, r.plan.unreadable) {
 		read.Pending = append(read.Pending, t.Name)
 	}
 	read.Findings = slices.DeleteFunc(slices.Concat(r.plan.findings, r.result.Findings), func(f report.Finding) bool {
-		return f.Severity == report.Note || f.Code == topicExists && r.plan.elsewhere[f.Subject]
+		return f.Severity == report.Note && f.Impact == "" || f.Code == topicExists && r.plan.accounted[f.Subject]
 	})
 	return read
 }

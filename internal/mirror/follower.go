@@ -41,6 +41,7 @@ type follower struct {
 	offsets   *offsets.Follower
 	still     stillness
 	changedAt time.Time      // when the mirror's key last changed
+	pausedAt  time.Time      // of the last round in a pause
 	behind    []report.Group // see groupsBehind
 
 	// term.mu guards these.
@@ -103,6 +104,9 @@ func (f *follower) disconnect() {
 func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration {
 	r, began := &round{follower: f, view: v, mirror: v.Mirrors[f.name], writer: f.fenced.Mirror(v, f.name)}, time.Now()
 	err := r.advance(ctx)
+	if r.mirror.Paused {
+		f.pausedAt = time.Now()
+	}
 	if ctx.Err() != nil {
 		return 0
 	}
@@ -231,7 +235,7 @@ func (r *round) syncACLs(ctx context.Context, arriving []source.Topic) []source.
 	for _, t := range arriving {
 		names = append(names, t.Name)
 	}
-	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.Audit)
+	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.AllowUnnamed, r.opts.Audit)
 	if r.report(found...); err != nil {
 		r.report(finding(report.Warning, "acls-not-copied", "", "ACLs cannot be copied, so new topics wait: %v", err))
 		return nil

@@ -75,3 +75,30 @@ func TestLossIsReportedAndOutlivesTheSource(t *testing.T) {
 	dst.post("a/promote", `{"force":true}`, `"promoting"`)
 	dst.status("a", promoted(1), `"loss":[]`)
 }
+
+func TestNamesakesAreALossOnlyIfRecordsAreMissing(t *testing.T) {
+	t.Parallel()
+	src, dst := startSite(t, 1, nil), startSite(t, 1, nil)
+	src.create("a", "b", "c")
+	for _, s := range []*site{src, dst} {
+		s.must(s.admin.CreateTopic(t.Context(), 1, 1, nil, "empty"))
+	}
+	dst.mirror("a", src)
+	dst.status("a", synced(1, 1))
+	dst.post("a/promote", "{}", `"promoting"`)
+	dst.status("a", promoted(1))
+	dst.write("a", 0, 1)
+	dst.post("a/delete", "", `"deleted"`)
+
+	dst.post("m", fmt.Sprintf(`{"from":[%q]}`, src.Brokers()[0]), `"created"`)
+	dst.status("m", synced(2, 2), `"topic-exists","subject":"a"`, `"loss":[]`)
+	dst.post("m/promote", `{"topics":["b"]}`, `"promoting"`)
+	dst.status("m", `"state":"running","partition_states":{"copying":1,"promoted":1}`)
+	dst.must(dst.admin.DeleteTopic(t.Context(), "b"))
+	dst.must(dst.admin.CreateTopic(t.Context(), 2, 1, nil, "b"))
+	dst.status("m", `"topic-exists","subject":"b"`, `"loss":[]`)
+
+	src.write("a", 0, 1)
+	src.write("empty", 0, 0)
+	dst.status("m", `"kind":"topics","topics":["a"]`, `"kind":"topics","topics":["empty"]`)
+}

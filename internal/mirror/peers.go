@@ -28,6 +28,7 @@ const (
 type request struct {
 	Observe string          `json:"observe,omitempty"` // asks the controller what it knows of this mirror
 	Probe   *cluster.Mirror `json:"probe,omitempty"`   // asks a node for the SourceError that it meets
+	Copies  []string        `json:"copies,omitempty"`  // asks a node what these topics had copied at their promotion
 }
 
 // progress has the partitions that one node leads, by local topic id.
@@ -154,6 +155,9 @@ func supersedes(r, other report.Partition) bool {
 
 // respond returns nil for an observation unless this node is the controller.
 func (s *Service) respond(req request) *observation {
+	if len(req.Copies) > 0 {
+		return &observation{Copied: s.localCopies(req.Copies)}
+	}
 	if req.Probe != nil {
 		o := new(observation)
 		if err := s.probe(context.Background(), *req.Probe); err != nil {

@@ -26,7 +26,8 @@ type planner struct {
 type plan struct {
 	create, update, unreadable []source.Topic
 	findings                   []report.Finding
-	elsewhere                  map[string]bool // another mirror has copied these from the same source
+	namesakes                  []source.Topic  // local topics have their names; see accountForNamesakes
+	accounted                  map[string]bool // these are not copied, and yet no loss
 }
 
 const topicExists = "topic-exists"
@@ -41,7 +42,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 		out.findings = append(out.findings, finding(severity, code, subject, format, args...))
 	}
 	taken, retired, skipped := map[string]string{}, p.retired(), map[string][]string{}
-	out.elsewhere = map[string]bool{}
+	out.accounted = map[string]bool{}
 	leaveOut := "leave the source's behind with raftsman mirror update " + p.name + " --exclude"
 	if p.view.SwitchLevel() != nil {
 		leaveOut = "narrow the mirror's --topics"
@@ -57,7 +58,11 @@ func (p planner) plan(src source.Cluster) (out plan) {
 		switch other := taken[strings.ReplaceAll(t.Name, ".", "_")]; {
 		case exists && local.Mirror.Name != p.name:
 			note(report.Error, topicExists, t.Name, "a local topic has this name, so the source's is not copied: delete the local topic, which destroys its records, or %s", leaveOut)
-			out.elsewhere[t.Name] = local.Mirror.Name != "" && copies(local.Mirror, local.Mirror.Name, src.ID, t)
+			if retired[t.Name] || local.Mirror.Active() && copies(local.Mirror, local.Mirror.Name, src.ID, t) {
+				out.accounted[t.Name] = true
+			} else {
+				out.namesakes = append(out.namesakes, t)
+			}
 		case exists && !local.Mirror.Active(), !exists && !p.mirror.Matches(t.Name):
 		case !exists && other != "":
 			note(report.Error, "topic-collides", t.Name, "the name collides with the local topic %s ('.' and '_' count as one): delete that, which destroys its records, or %s", other, leaveOut)

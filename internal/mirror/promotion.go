@@ -140,6 +140,7 @@ func (r *round) promoteIfComplete(ctx context.Context, local map[string][]report
 		return err
 	}
 	r.plan = r.planner().plan(r.source)
+	r.accountForNamesakes(ctx)
 	if r.result.Ends = r.listEnds(ctx); r.complete(local) {
 		r.decide(ctx)
 	}

@@ -50,6 +50,8 @@ var errSelf = errors.New("the source is this cluster itself: give the address of
 type Options struct {
 	Self      int32
 	ClusterID string // as Kafka clients see it
+	// AllowUnnamed says that a resource without ACLs is open to all users.
+	AllowUnnamed bool
 
 	Sources      source.Connector
 	Store        *cluster.Store

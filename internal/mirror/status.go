@@ -29,6 +29,8 @@ type observation struct {
 
 	Rate *float64 `json:"rate,omitempty"` // offsets copied per second
 	Gain float64  `json:"gain,omitempty"` // by how much the lag falls per second
+
+	Copied copiedEnds `json:"copied,omitempty"` // the response to request.Copies
 }
 
 // measure adds the source's end to the report of a partition whose leader does not fetch.

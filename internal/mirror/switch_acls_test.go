@@ -73,9 +73,10 @@ func TestSwitchReplacesACLs(t *testing.T) {
 	east.grant(grantTo("app", kadm.OpRead).Topics("a").Groups("g"), grantTo("app", kadm.OpDescribe).Clusters(),
 		grantTo("wide", kadm.OpRead).Topics("*").Groups("g"), grantTo("boss", kadm.OpAll).Topics("*").Clusters(),
 		grantTo("copier", kadm.OpRead, kadm.OpDescribeConfigs).Topics("*"), grantTo("copier", kadm.OpDescribe).Clusters())
+	east.grant(grantTo("reader", kadm.OpRead, kadm.OpDescribeConfigs).Topics("a").Groups("g"), grantTo("reader", kadm.OpDescribe).Clusters())
 	west.mirrorWithACLs(east)
 	d.run(switchover.Reverse, errKilled.Error())
-	west.revoke("app", "wide", "boss", "copier")
+	west.revoke("app", "reader", "wide", "boss", "copier")
 	d.run("", "<nil>")
 	east.must(nil, east.hasACLs("boss *", "copier *", "wide g", "wide other"))
 

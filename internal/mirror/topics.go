@@ -17,6 +17,7 @@ import (
 func (r *round) syncTopics(ctx context.Context) {
 	p := r.planner()
 	r.plan = p.plan(r.source)
+	r.accountForNamesakes(ctx)
 	if len(r.plan.update) > 0 {
 		r.update(ctx, p, r.plan.update)
 	}

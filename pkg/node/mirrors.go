@@ -18,7 +18,8 @@ func (n *Node) openMirrors() error {
 		DiskFull: n.monitor.Full, Logger: n.log, Now: n.clock.Now,
 	})
 	n.mirrors = mirror.New(mirror.Options{
-		Self: n.ID(), ClusterID: n.ClusterID(), Sources: sources, Store: n.store, Net: n.host.Net(), Peers: n.peers,
+		Self: n.ID(), ClusterID: n.ClusterID(), AllowUnnamed: n.cfg.Security.ACLAllowUnnamed,
+		Sources: sources, Store: n.store, Net: n.host.Net(), Peers: n.peers,
 		Replicas: n.replicas, Broker: n.broker, Copier: n.copier, Coordinators: n.transactions, Logger: n.log, Audit: n.gate.Record,
 		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.clock.Now, Secured: n.cfg.Security.Enabled}),
 	})

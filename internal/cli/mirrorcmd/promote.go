@@ -31,6 +31,8 @@ type promotion struct {
 	confirm cmdutil.Confirmation
 	to      nodes
 	format  output.Format
+
+	findings []report.Finding // the last ones while the promotion waited
 }
 
 // outcome adds up the topics that a promotion selects.
@@ -95,7 +97,7 @@ func (p *promotion) run(cmd *cobra.Command) error {
 		return err
 	}
 	for _, f := range m.Findings {
-		if f.Code == report.GroupSettingsDiffer {
+		if f.Code == report.GroupSettingsDiffer || f.Impact == report.ImpactListed {
 			output.Warnf(cmd.ErrOrStderr(), "group %q: %s", f.Subject, f.Message)
 		}
 	}
@@ -118,6 +120,11 @@ func (p *promotion) run(cmd *cobra.Command) error {
 	}
 	if err != nil {
 		return err
+	}
+	for _, f := range p.findings { // a promoted mirror no longer reports them
+		if f.Code == report.ACLNotFollowed {
+			output.Warnf(cmd.ErrOrStderr(), "%s", textio.Printable(f.Message))
+		}
 	}
 	if done.Loss = nil; p.wish.Force {
 		done.LastKnownLag, done.Loss = cmp.Or(done.LastKnownLag, before.LastKnownLag), before.Loss
@@ -178,6 +185,9 @@ func (p *promotion) look(cmd *cobra.Command) (m report.Mirror, o outcome, err er
 	}
 	if err != nil {
 		return m, o, err
+	}
+	if len(m.Waiting) > 0 {
+		p.findings = m.Findings
 	}
 	o = outcome{Name: p.name, Topics: []string{}, Forced: p.wish.Force, LastKnownLag: new(int64)}
 	o.Loss = m.Loss.Where(func(e report.Lost) bool { return e.Concerns(p.selects) })

@@ -84,3 +84,11 @@ func TestForcedPromotionListsTheLoss(t *testing.T) {
 		t.Errorf("got\n%s%s", warned, out)
 	}
 }
+
+func TestPromotionNamesWhatItDoesNotWaitFor(t *testing.T) {
+	before, after := statusWith(promoting, report.Partition{State: report.Copying}), statusWith(promoted, report.Partition{State: report.Promoted})
+	before.Findings, after.Waiting = []report.Finding{{Code: report.ACLNotFollowed, Message: "a revocation"}, {Impact: report.ImpactListed, Message: "a setting"}}, nil
+	if _, warned := promoteOn(t, before, after); !strings.Contains(warned, "a revocation") || !strings.Contains(warned, "a setting") {
+		t.Errorf("got\n%s", warned)
+	}
+}

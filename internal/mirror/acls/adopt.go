@@ -58,7 +58,7 @@ func (s scope) serviceGrants(local []auth.ACL) func(auth.ACL) bool {
 		}
 	}
 	for _, a := range local {
-		if a.Permission == auth.Allow && a.Type == auth.TopicType && !readOnly(a) && s.concerns(a) { // an application
+		if a.Permission == auth.Allow && copiedType(a) && !readOnly(a) && s.concerns(a) { // an application
 			delete(mirrors, a.Principal)
 		}
 	}

@@ -47,7 +47,7 @@ func (p *plan) expose(a auth.ACL, topics []string, remedy string) {
 // ignored reports a change at the source that may be more than a fence for an application that has moved.
 func (p *plan) ignored(a auth.ACL, change string) {
 	if a.Type != auth.TopicType || touches(a, p.promoting) {
-		p.add(warning("acl-not-followed", a.Principal, "the source has %s the ACL (%s), which could lock out an application that runs here: if you mean that, make the same change here", change, a))
+		p.add(warning(report.ACLNotFollowed, a.Principal, "the source has %s the ACL (%s), which could lock out an application that runs here: if you mean that, make the same change here", change, a))
 	}
 }
 

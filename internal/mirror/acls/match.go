@@ -58,6 +58,15 @@ func firstOverlap(a auth.ACL, others []auth.ACL) int {
 	return slices.IndexFunc(others, func(b auth.ACL) bool { return overlap(a, b) })
 }
 
+// firstRestriction returns the index of the first valid deny that may take something from an allow, or -1.
+// Other operations imply the two that describe.
+func firstRestriction(allow auth.ACL, denies []auth.ACL) int {
+	operations := []auth.Operation{allow.Operation, auth.All, auth.Describe, auth.DescribeConfigs}
+	return slices.IndexFunc(denies, func(deny auth.ACL) bool {
+		return overlap(allow, deny) && (allow.Operation == auth.All || slices.Contains(operations, deny.Operation))
+	})
+}
+
 // An index has ACLs by the result of namesOf.
 type index map[indexKey][]auth.ACL
 

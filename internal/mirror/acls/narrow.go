@@ -41,7 +41,9 @@ func (p *plan) allowByTopic(a auth.ACL) {
 	topics := slices.Clone(covered(a, p.following))
 	for _, topic := range covered(a, p.promoting) {
 		part := literal(a, topic)
-		if i := firstOverlap(part, p.skipped); i >= 0 && !p.have[part] && !p.others.includes(part) {
+		if p.closes(part) {
+			p.ignored(part, "added")
+		} else if i := firstRestriction(part, p.skipped); i >= 0 && !p.local.includes(part) {
 			p.withhold(part, p.skipped[i])
 		} else {
 			topics = append(topics, topic)

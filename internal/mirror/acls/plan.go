@@ -17,6 +17,8 @@ type plan struct {
 	have, want  map[auth.ACL]bool
 	source      index
 	others      index           // the local ACLs that are not the mirror's
+	local       index           // all local ACLs
+	named       index           // if allowUnnamed, an allow of everything for each resource that has a local ACL
 	moved       map[string]bool // the principals that may read or write a fixed topic
 	unsupported []auth.ACL      // the denies that cannot be copied
 	skipped     []auth.ACL      // the denies that are copied only for following topics
@@ -31,7 +33,10 @@ func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool, others []auth.A
 		room:     len(listed) + maxNarrowed - len(have),
 	}
 	local := slices.AppendSeq(slices.Clone(others), maps.Keys(have))
-	p.moved = usersOf(local, s.fixed)
+	p.moved, p.local = usersOf(local, s.fixed), indexOf(local)
+	if s.allowUnnamed {
+		p.named = resourcesOf(local)
+	}
 	allows, denies := p.classify(listed)
 	for _, a := range allows {
 		p.allow(a)
@@ -118,19 +123,36 @@ func (p *plan) frozen(a auth.ACL) bool {
 	return p.moved[a.Principal] || p.moved[everyone] || a.Principal == everyone && len(p.moved) > 0
 }
 
+func resourcesOf(acls []auth.ACL) index {
+	all := make([]auth.ACL, len(acls))
+	for i, a := range acls {
+		a.Permission, a.Principal, a.Host, a.Operation = auth.Allow, everyone, auth.Wildcard, auth.All
+		all[i] = a
+	}
+	return indexOf(all)
+}
+
+// closes reports whether an allow would be the first ACL of an open resource during its promotion. That would
+// lock out all other users.
+func (p *plan) closes(a auth.ACL) bool {
+	return p.allowUnnamed && (touches(a, p.promoting) || p.ended && a.Type != auth.TopicType) && !p.named.includes(a)
+}
+
 // allow copies as much of an allow as grants no more than at the source, and nothing outside the mirror.
 func (p *plan) allow(a auth.ACL) {
-	unsupported, skipped := firstOverlap(a, p.unsupported), firstOverlap(a, p.skipped)
+	unsupported, skipped := firstOverlap(a, p.unsupported), firstRestriction(a, p.skipped)
 	switch {
-	case unsupported < 0 && (p.have[a] || skipped < 0 && !touches(a, p.promoted, p.foreign)):
+	case unsupported < 0 && (p.have[a] || skipped < 0 && !p.closes(a) && !touches(a, p.promoted, p.foreign)):
 		p.keep(a)
-	case p.others.includes(a), p.have[a] && p.frozen(a) && !touches(a, p.following):
+	case p.others.includes(a), p.local.includes(a) && p.frozen(a) && !touches(a, p.following):
 	case unsupported >= 0:
 		p.withhold(a, p.unsupported[unsupported])
-	case a.Type != auth.TopicType:
-		p.withhold(a, p.skipped[skipped])
-	default:
+	case a.Type == auth.TopicType:
 		p.allowByTopic(a)
+	case p.closes(a):
+		p.ignored(a, "added")
+	default:
+		p.withhold(a, p.skipped[skipped])
 	}
 }
 
@@ -150,6 +172,9 @@ func (p *plan) lose(code string, a auth.ACL, why string) {
 	f := warning(code, a.Principal, "the ACL (%s) is not copied: %s", a, why)
 	if a.Type == auth.TopicType && touches(a, p.promoted) && !touches(a, p.following, p.promoting) {
 		f.Severity = report.Note
+	} else if wish := p.mirror.Promote; a.Type == auth.TopicType && wish != nil && len(wish.Topics) > 0 &&
+		!touches(a, p.promoting) && !slices.ContainsFunc(covered(a, p.arriving), wish.Selects) {
+		f.Impact = report.ImpactLater
 	}
 	p.add(f)
 }

@@ -21,6 +21,9 @@ func TestPlan(t *testing.T) {
 				continue
 			}
 			a := auth.ACL{Principal: f[1], Host: "*", Operation: auth.Read, Name: strings.TrimSuffix(f[3], "~"), Pattern: auth.Literal}
+			if len(f) > 4 {
+				a.Operation = map[string]auth.Operation{"write": auth.Write, "all": auth.All}[f[4]]
+			}
 			if a.Name != f[3] {
 				a.Pattern = auth.Prefixed
 			}
@@ -33,14 +36,16 @@ func TestPlan(t *testing.T) {
 	}
 	m, ours := cluster.Mirror{Topics: []string{"a*"}}, cluster.Topic{Mirror: cluster.TopicMirror{Name: "m", State: cluster.TopicMirrored}}
 	topics := map[string]cluster.Topic{"a1": ours, "a2": ours, "__consumer_offsets": {}}
-	others := ""
+	others, allowUnnamed := "", false
 	check := func(source, local, wantSteps string, wantCodes ...string) {
 		t.Helper()
 		have := map[auth.ACL]bool{}
 		for _, a := range parse(local) {
 			have[a] = true
 		}
-		p := newPlan(scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", m, nil), parse(source), have, parse(others))
+		within := scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", m, nil)
+		within.allowUnnamed = allowUnnamed
+		p := newPlan(within, parse(source), have, parse(others))
 		var steps, codes []string
 		for _, s := range p.steps() {
 			for _, a := range s.acls {
@@ -49,7 +54,7 @@ func TestPlan(t *testing.T) {
 		}
 		for _, f := range p.found {
 			if f.Code != "acls-promoted" {
-				codes = append(codes, f.Code)
+				codes = append(codes, strings.TrimSpace(f.Code+" "+string(f.Impact)))
 			}
 		}
 		if strings.Join(steps, ", ") != wantSteps || !slices.Equal(codes, wantCodes) {
@@ -85,7 +90,14 @@ func TestPlan(t *testing.T) {
 	check(moved, "", "+"+moved)
 	check("deny User:u topic a~, "+moved, "", "", "acl-withheld", ignored)
 	check("allow Group:x topic a1", "", "", "acl-unsupported")
-	m.Switch.State = cluster.SwitchPrepared
+	check("deny User:* topic a1 write, "+moved, "", "+"+moved, ignored)
+	check("deny User:* topic a1, "+moved, moved+" all", "", ignored, ignored)
+	allowUnnamed = true
+	check(moved+", allow User:u group g", "", "", ignored, ignored)
+	check(moved+", allow User:v topic a~", "allow User:v topic a~", "+"+moved)
+	allowUnnamed, m.Promote.Topics = false, []string{"a1"}
+	check("allow Group:x topic a1, allow Group:x topic a2", "", "", "acl-unsupported", "acl-unsupported later")
+	m.Promote.Topics, m.Switch.State = nil, cluster.SwitchPrepared
 	check("deny User:u group g", moved, "-"+moved+", +deny User:u group g")
 
 	m.Switch, m.Promote = cluster.Switch{}, &cluster.Promotion{Topics: []string{"a1"}, Decided: true}
@@ -100,7 +112,7 @@ func TestPlan(t *testing.T) {
 	check("", "deny User:u topic a~", "+deny User:u topic a1, -deny User:u topic a~")
 	check("", "allow User:u topic a~, deny User:u topic a2", "+"+moved+", -allow User:u topic a~, -deny User:u topic a2")
 	check("deny User:u topic a1", moved+", allow User:u topic a2", "-allow User:u topic a2")
-	check("deny Group:x topic a2, allow User:u topic a~", "allow User:u topic a~", "+"+moved+", -allow User:u topic a~", "acl-unsupported", "acl-withheld")
+	check("deny Group:x topic a2, allow User:u topic a~", "allow User:u topic a~", "+"+moved+", -allow User:u topic a~", "acl-unsupported later", "acl-withheld later")
 
 	m.Promote, m.Switch.State, topics["b"] = nil, cluster.SwitchReversed, cluster.Topic{}
 	check(moved+", allow User:u topic a2", "allow User:u topic *", "")

@@ -65,6 +65,9 @@ func (r *router) readPolicies(ctx context.Context, topics []kmsg.MetadataRespons
 			}
 		}
 		if ms, err := strconv.ParseInt(values[deleteRetention], 10, 64); err == nil && topic.ErrorCode == 0 {
+			if ms < 0 { // tombstones never expire
+				ms = math.MaxInt64
+			}
 			retention := min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 			r.policies[topic.ResourceName] = &policy{slices.Contains(config.Items(values[cleanupPolicy]), "compact"), retention}
 		}

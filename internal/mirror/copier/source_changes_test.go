@@ -225,6 +225,7 @@ var sourceChanges = map[string]func(scene){
 		s.awaitFetches()
 		s.haltsOn("compacted offset 4", func(l *sourceLog) { l.end++; l.add("e") })
 	},
+	"compacted-forever": func(s scene) { s.follows(func(l *sourceLog) { l.end++; l.add("e") }) },
 	"overridden-and-unknown": func(s scene) {
 		s.put(`{"config":{"cleanup.policy":"delete"}}`)
 		s.await(report.Stalled, 0, 4, "cannot read the source's")
@@ -272,6 +273,9 @@ func startScene(t *testing.T, name string, target *testcluster.Cluster) scene {
 	s.change(func(l *sourceLog) {
 		if l.config = map[string]string{"cleanup.policy": "delete"}; strings.Contains(name, "compacted") {
 			l.config["cleanup.policy"] = "compact"
+		}
+		if strings.Contains(name, "forever") {
+			l.config["delete.retention.ms"] = "-1"
 		}
 		if strings.Contains(name, "overdue") {
 			l.config["delete.retention.ms"] = "1"

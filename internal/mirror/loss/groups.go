@@ -59,7 +59,9 @@ func (r *Reading) offsets(recordsLast bool) (all report.Loss) {
 			continue
 		}
 		e := report.Lost{Kind: report.LostOffsets, Topics: g.Behind, Group: g.Name, Seconds: g.BehindSeconds}
-		e.Lasting, e.Stuck = recordsLast || g.State == report.GroupMoved, g.BehindSeconds > r.allowance()+2*r.Lags.of(g)
+		limit := r.allowance() + 2*r.Lags.of(g)
+		e.Lasting = recordsLast || g.State == report.GroupMoved || g.BehindSeconds > limit
+		e.Stuck = g.BehindSeconds > limit && (r.SinceResume == 0 || r.SinceResume > limit)
 		e.Message = fmt.Sprintf("group %q: its last offsets have not arrived", g.Name)
 		if g.Reason != "" {
 			e.Message += ": " + g.Reason

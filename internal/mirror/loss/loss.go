@@ -42,6 +42,8 @@ type Reading struct {
 	Interval float64 `json:"interval"` // the expected seconds between readings
 	// Interrupted says that a later round made no comparison, for example in a pause.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// SinceResume is the number of seconds between the end of a pause and the reading, or 0 without a pause.
+	SinceResume float64 `json:"since_resume,omitempty"`
 
 	coarse bool // an earlier release does not say how far groups are behind
 }
@@ -50,17 +52,18 @@ type Reading struct {
 func Assess(f Facts) report.Loss {
 	records := assessRecords(f)
 	all := slices.Concat(unread(f), records.loss())
+	var passing report.Loss // the promotion does not wait for these
 	if r := f.Reading; r != nil {
-		all = slices.Concat(all, r.metadata(), r.offsets(records.lasting))
+		holding, others := r.metadata()
+		all, passing = slices.Concat(all, holding, r.offsets(records.lasting)), append(others, r.takenOver()...)
 	}
 	all = all.Where(func(e report.Lost) bool { return e.Concerns(func(topic string) bool { return !f.Promoted(topic) }) })
+	holding := len(all)
+	all = append(all, passing...)
 	for i := range all {
 		e := &all[i]
 		e.Count, e.Lasting, e.Stuck = max(e.Count, 1), e.Lasting || e.Stuck, e.Stuck && !f.Paused
-		e.HoldsPromotion = f.Promoting != nil && e.Concerns(f.Promoting)
-	}
-	if f.Reading != nil {
-		all = append(all, f.Reading.takenOver()...)
+		e.HoldsPromotion = i < holding && f.Promoting != nil && e.Concerns(f.Promoting)
 	}
 	slices.SortStableFunc(all, func(a, b report.Lost) int { return rank(a) - rank(b) })
 	return all
@@ -110,33 +113,40 @@ func unread(f Facts) report.Loss {
 // allowance is the age in seconds that polling alone can explain.
 func (r *Reading) allowance() float64 { return briefSeconds + 3*r.Interval }
 
-// metadata returns the topics, settings and ACLs that are missing.
-func (r *Reading) metadata() (all report.Loss) {
+// metadata returns the topics, settings and ACLs that are missing, by whether they can hold the promotion back.
+func (r *Reading) metadata() (holding, others report.Loss) {
 	explained := map[string]bool{}
 	for _, f := range r.Findings {
-		e := report.Lost{Kind: report.LostTopics, Message: f.Message, Stuck: true}
+		e := report.Lost{Kind: report.LostTopics, Message: f.Message, Lasting: f.Impact != report.ImpactListed}
+		e.Stuck = e.Lasting && f.Impact != report.ImpactPending
 		switch {
-		case f.Code == report.GroupSettingsNotCopied:
-			if e.Kind, e.Group = report.LostGroupSettings, f.Subject; e.Group != "" {
-				e.Message = fmt.Sprintf("group %q: %s", f.Subject, f.Message)
-			}
+		case f.Code == report.GroupSettingsNotCopied, f.Code == report.GroupSettingsDiffer && f.Impact != "":
+			e.Kind, e.Group = report.LostGroupSettings, f.Subject
+		case f.Code == report.GroupSettingsUnreadable && f.Impact != "":
+			e.Kind, e.Group = report.LostUnknown, f.Subject
+		case f.Code == report.ShareGroupsNeedLevel && f.Impact != "":
+			e.Kind = report.LostOffsets
 		case acls.IsLoss(f):
 			e.Kind = report.LostACLs
 		case f.Severity != report.Error || f.Subject == "":
 			continue
 		}
-		if f.Subject != "" && (e.Kind == report.LostTopics || strings.HasPrefix(f.Code, "topic-")) {
+		if e.Group != "" {
+			e.Message = fmt.Sprintf("group %q: %s", e.Group, f.Message)
+		} else if f.Subject != "" && (e.Kind == report.LostTopics || strings.HasPrefix(f.Code, "topic-")) {
 			e.Topics, e.Message = []string{f.Subject}, fmt.Sprintf("topic %s: %s", f.Subject, f.Message)
 		}
-		if all = append(all, e); e.Kind == report.LostTopics {
+		if f.Impact == report.ImpactLater || f.Impact == report.ImpactListed {
+			others = append(others, e)
+		} else if holding = append(holding, e); e.Kind == report.LostTopics {
 			explained[f.Subject] = true
 		}
 	}
 	for _, topic := range r.Pending {
 		if !explained[topic] {
-			all = append(all, report.Lost{Kind: report.LostTopics, Topics: []string{topic}, Lasting: true,
+			holding = append(holding, report.Lost{Kind: report.LostTopics, Topics: []string{topic}, Lasting: true,
 				Message: fmt.Sprintf("topic %s does not have the source's partitions and settings yet", topic)})
 		}
 	}
-	return all
+	return holding, others
 }

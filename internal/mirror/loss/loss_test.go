@@ -99,3 +99,20 @@ func TestWhatWasNotReadIsALoss(t *testing.T) {
 	check(t, "unknown[]=1 stuck, group_offsets[]=1 stuck", Facts{Fault: SourceUnreadable, Reading: last})
 	check(t, "unknown[]=1 lasting, group_offsets[]=1 lasting", Facts{Fault: SourceUnreadable, Paused: true, Reading: last})
 }
+
+func TestImpacts(t *testing.T) {
+	found := func(code string, impact report.Impact) Facts {
+		return Facts{Promoting: func(string) bool { return true }, Reading: &Reading{Findings: []report.Finding{{Code: code, Impact: impact}}}}
+	}
+	check(t, "acls[]=1 stuck", found("acl-unsupported", report.ImpactLater))
+	check(t, "group_settings[]=1 lasting holds", found(report.GroupSettingsNotCopied, report.ImpactPending))
+	check(t, "group_offsets[]=1 lasting holds", found(report.ShareGroupsNeedLevel, report.ImpactPending))
+	check(t, "group_settings[]=1", found(report.GroupSettingsDiffer, report.ImpactListed))
+	check(t, "unknown[]=1", found(report.GroupSettingsUnreadable, report.ImpactListed))
+}
+
+func TestAPauseDoesNotMakeOffsetsStuck(t *testing.T) {
+	groups := []report.Group{{BehindSeconds: 600}}
+	check(t, "group_offsets[]=1 lasting", Facts{Reading: &Reading{Groups: groups, SinceResume: 2}})
+	check(t, "group_offsets[]=1 stuck", Facts{Reading: &Reading{Groups: groups, SinceResume: 60}})
+}

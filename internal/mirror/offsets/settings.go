@@ -3,6 +3,7 @@ package offsets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,10 +19,24 @@ import (
 // shareSettings are the last known settings of one of the source's share groups.
 type shareSettings struct {
 	clientutil.GroupConfig
-	started bool // it has offsets at the source
-	due     bool // the last round has read them, and knows whether the group has moved
+	started bool     // it has offsets at the source
+	topics  []string // the mirrored ones among those
+	due     bool     // the last round has read them, and knows whether the group has moved
 	moved   bool
 	refusal error // why some cannot be copied
+}
+
+// impact qualifies the loss of a group's settings. Nothing tells which topics a group without offsets will read.
+func (s shareSettings) impact(m cluster.Mirror) report.Impact {
+	switch {
+	case s.refusal == nil || errors.Is(s.refusal, errUnlisted):
+		return report.ImpactPending
+	case !s.started && len(m.Topics) > 0:
+		return report.ImpactListed
+	case m.Promote != nil && len(m.Promote.Topics) > 0 && !slices.ContainsFunc(s.topics, m.Promote.Selects):
+		return report.ImpactLater
+	}
+	return ""
 }
 
 // SettingsToCopy follows a successful Sync. It returns the group configurations that the caller should store.
@@ -126,25 +141,28 @@ func (f *Follower) CompareSettings(v *cluster.View, brokers config.Brokers) (all
 		s, c := f.settings[group], v.GroupConfigs[group]
 		local, _ := c.Split(f.mirror)
 		var differing, missing []string
+		var impact report.Impact // of the differing ones
 		for _, name := range shareNames {
 			there, known := s.Effective[name]
 			switch _, overridden := local[name]; {
 			case !known || there == brokers.Group(c.Config, name).Value:
-			case overridden || s.moved || !copies:
+			case !overridden && !s.moved && !copies:
+				differing, impact = append(differing, name+"="+there), report.ImpactListed
+			case overridden || s.moved:
 				differing = append(differing, name+"="+there)
 			default:
 				missing = append(missing, name+"="+there)
 			}
 		}
 		if len(differing) > 0 {
-			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsDiffer, Subject: group,
+			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsDiffer, Subject: group, Impact: impact,
 				Message: "the share group had other settings at the source when offsets were last copied; unless that is intended, copy them with raftsman group config set: " + strings.Join(differing, " ")})
 		}
 		if why := "yet"; len(missing) > 0 {
 			if s.refusal != nil {
 				why = "(" + s.refusal.Error() + ")"
 			}
-			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsNotCopied, Subject: group,
+			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsNotCopied, Subject: group, Impact: s.impact(v.Mirrors[f.mirror]),
 				Message: fmt.Sprintf("the share group's settings are not copied %s; if this lasts, choose their values with raftsman group config set: %s", why, strings.Join(missing, " "))})
 		}
 	}

@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"strings"
 	"testing"
@@ -58,4 +59,20 @@ func TestSettingsToCopy(t *testing.T) {
 	f("limit=4", "", "limit=3", "limit=3", report.GroupSettingsDiffer)
 	here.Elsewhere, v.Level.Level = false, featurelevel.ShareGroups
 	f("limit=3", "", "", "", report.GroupSettingsDiffer)
+}
+
+func TestImpactOfMissingSettings(t *testing.T) {
+	f := func(s shareSettings, m cluster.Mirror, want report.Impact) {
+		t.Helper()
+		if got := s.impact(m); got != want {
+			t.Errorf("got %q", got)
+		}
+	}
+	refused, a := errors.New("out of bounds"), []string{"a"}
+	staged := cluster.Mirror{Promote: &cluster.Promotion{Topics: a}}
+	f(shareSettings{}, cluster.Mirror{}, report.ImpactPending)
+	f(shareSettings{refusal: refused}, cluster.Mirror{}, "")
+	f(shareSettings{refusal: refused}, cluster.Mirror{Topics: a}, report.ImpactListed)
+	f(shareSettings{refusal: refused, started: true, topics: a}, staged, "")
+	f(shareSettings{refusal: refused, started: true, topics: []string{"b"}}, staged, report.ImpactLater)
 }

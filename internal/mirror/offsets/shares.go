@@ -47,7 +47,9 @@ func (f *Follower) checkShareGroups(ctx context.Context, client *kgo.Client, r *
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.groups)), func(name string) bool { return !r.groups[name].share })
 	if len(names) > 0 && r.view.Level.Level < featurelevel.ShareGroups {
 		maps.DeleteFunc(r.groups, func(_ string, g sourceGroup) bool { return g.share })
-		return []report.Finding{warning("share-groups-need-level", fmt.Sprintf("share groups such as %s are not copied below feature level %d: run raftsman cluster level --raise", names[0], featurelevel.ShareGroups))}, nil
+		found := warning(report.ShareGroupsNeedLevel, fmt.Sprintf("share groups such as %s are not copied below feature level %d: run raftsman cluster level --raise", names[0], featurelevel.ShareGroups))
+		found.Impact = report.ImpactPending
+		return []report.Finding{found}, nil
 	}
 	configured, err := f.configuredGroups(ctx, client)
 	for name, c := range r.view.GroupConfigs {
@@ -68,13 +70,14 @@ func (f *Follower) checkShareGroups(ctx context.Context, client *kgo.Client, r *
 	for _, name := range names {
 		switch c := configs[name]; {
 		case c.Err != nil && r.started[name]:
-			all = append(all, report.Finding{Severity: report.Note, Code: "group-settings-unreadable", Subject: name,
+			all = append(all, report.Finding{Severity: report.Note, Code: report.GroupSettingsUnreadable, Subject: name, Impact: report.ImpactListed,
 				Message: fmt.Sprintf("the share group's settings cannot be copied or compared; allow the mirror's user DescribeConfigs on it: %v", c.Err)})
 			if !errors.Is(c.Err, kerr.GroupAuthorizationFailed) {
 				err = fmt.Errorf("the settings of share group %s: %w", name, c.Err)
 			}
 		case r.started[name]:
-			f.settings[name] = shareSettings{GroupConfig: c, started: true, due: true, moved: last[name].moved}
+			topics := topicsOf(slices.Collect(maps.Keys(r.groups[name].offsets)))
+			f.settings[name] = shareSettings{GroupConfig: c, started: true, topics: topics, due: true, moved: last[name].moved}
 		case c.Err != nil, r.incomplete != nil: // it may have offsets
 		case slices.ContainsFunc(slices.Collect(maps.Keys(c.Own)), config.ForShares):
 			f.settings[name] = shareSettings{GroupConfig: c, due: true}

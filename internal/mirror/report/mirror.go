@@ -93,7 +93,27 @@ type Finding struct {
 	Code     string   `json:"code"`
 	Subject  string   `json:"subject,omitempty"` // a topic, group, user or setting
 	Message  string   `json:"message"`           // the cause and the remedy
+	Impact   Impact   `json:"impact,omitempty"`
 }
+
+// Impact qualifies the loss that a Finding describes. Without one, a loss is stuck and holds promotions back.
+type Impact string
+
+// The values of Impact.
+const (
+	ImpactPending Impact = "pending" // it holds promotions back, but is no fault
+	ImpactLater   Impact = "later"   // it does not concern the topics of the waiting promotion
+	ImpactListed  Impact = "listed"  // it holds nothing back
+)
+
+// ACLNotFollowed is the code of a Finding that a promotion repeats when it ends.
+const ACLNotFollowed = "acl-not-followed"
+
+// ShareGroupsNeedLevel is the code of a Finding about start offsets that this cluster cannot store yet.
+const ShareGroupsNeedLevel = "share-groups-need-level"
+
+// GroupSettingsUnreadable is the code of a Finding about a share group whose settings the source does not show.
+const GroupSettingsUnreadable = "group-settings-unreadable"
 
 // GroupSettingsDiffer is the code of a Finding that a promotion repeats.
 const GroupSettingsDiffer = "group-settings-differ"

@@ -150,9 +150,14 @@ func (d *Driver) following(ctx context.Context, res *Result) error {
 	}
 	res.Partitions, res.Halted, res.Sealed = count(m), m.States[report.Halted], 0
 	why := m.SourceError
+	if i := slices.IndexFunc(m.Loss, func(e report.Lost) bool { return e.Kind == report.LostACLs }); i >= 0 && m.States[report.Sealed] > 0 {
+		why = cmp.Or(why, m.Loss[i].Message) // topics stay sealed until their ACLs are replaced
+	}
 	for _, t := range m.Topics {
 		if slices.ContainsFunc(m.Findings, func(f report.Finding) bool { return f.Code == report.TopicSealed && f.Subject == t.Name }) {
 			res.Sealed += t.States[report.Sealed]
+		} else if i := slices.IndexFunc(m.Findings, func(f report.Finding) bool { return f.Severity == report.Error && f.Subject == t.Name }); i >= 0 {
+			why = cmp.Or(why, fmt.Sprintf("topic %s: %s", t.Name, m.Findings[i].Message))
 		}
 		if i := slices.IndexFunc(t.Partitions, func(p report.Partition) bool { return p.State == report.Stalled }); i >= 0 {
 			why = cmp.Or(why, t.Partitions[i].Reason)
