@@ -45,6 +45,7 @@ func (openingPartition) ReadOnly() error { return nil }
 // Origin implements kafka.PartitionAdmin.
 func (l localPartition) Origin() (encoded []byte) {
 	if o, final := l.p.Mirror().Origin(); final {
+		o.Retains = l.p.Mirror().Retains()
 		encoded, _ = json.Marshal(o) // it has only plain fields
 	}
 	return encoded

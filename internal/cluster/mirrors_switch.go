@@ -23,6 +23,8 @@ type Switch struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Ends is a digest of the sealed partitions and their ends. It is empty until the seal is complete.
 	Ends string `json:"ends,omitempty"`
+	// Failback says that the target was promoted before the source was sealed.
+	Failback bool `json:"failback,omitempty"`
 }
 
 // SwitchState is the last step of a Switch on one cluster.
@@ -89,12 +91,13 @@ func (s Switch) Prepare(v *View, name string, m Mirror) (Mirror, error) {
 	case prepared && s.Peer != m.Switch.Peer:
 		return m, busyf("the switch has begun with the reverse mirror %s", m.Switch.Peer)
 	case prepared:
+		m.Switch.Failback = m.Promoted && m.Switch.Ends == ""
 		return m, nil
 	}
 	if err := v.CanSwitch(name, m); err != nil {
 		return m, err
 	}
-	m.Switch = Switch{ID: m.ID + "/" + uuid.NewString(), State: SwitchPrepared, Peer: s.Peer, Replaces: s.Replaces}
+	m.Switch = Switch{ID: m.ID + "/" + uuid.NewString(), State: SwitchPrepared, Peer: s.Peer, Replaces: s.Replaces, Failback: m.Promoted}
 	if !m.Promoted {
 		m.Promote = new(Promotion)
 	}
@@ -215,7 +218,7 @@ func (s Switch) Reverse(_ *View, _ string, m Mirror) (Mirror, error) {
 	case s.ID != m.Switch.ID || !m.Sealing() || m.Promote != nil || m.Switch.Ends == "":
 		return m, busyf("the source is not sealed for this switch")
 	}
-	m.Switch.State = SwitchReversed
+	m.Switch.State, m.Switch.Failback = SwitchReversed, m.Switch.Failback || s.Failback
 	return m, nil
 }
 

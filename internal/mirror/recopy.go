@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -142,7 +143,7 @@ func (s *Service) localRecopy(msg recopyMessage) map[int]recopy.Partition {
 
 func describeHalt(t cluster.Topic, target recopy.Target, now partition.MirrorProgress, obstacle string) recopy.Partition {
 	target.Halt = ""
-	p := recopy.Partition{Target: target, TopicID: t.ID, Epoch: now.Offsets.Epoch, From: now.Offsets.Start, End: now.Offsets.HighWatermark, Recopies: now.Life}
+	p := recopy.Partition{Target: target, TopicID: t.ID, Epoch: now.Offsets.Epoch, Start: now.Offsets.Start, From: now.Offsets.Start, End: now.Offsets.HighWatermark, Recopies: now.Life}
 	switch halt, halted := now.Halt(); {
 	case now.Promoted:
 		p.Refused = "it is promoted"
@@ -180,9 +181,9 @@ func (s *Service) checkRecopy(ctx context.Context, v *cluster.View, m cluster.Mi
 	if m.Topics = slices.Compact(m.Topics); len(due) == 0 {
 		return
 	}
-	c, ends, err := s.readEnds(ctx, m)
+	c, origins, err := s.readOrigins(ctx, m)
 	for _, p := range due {
-		_, led := ends.Of(p.Topic, p.Partition)
+		origin, led := origins[recopy.Target{Topic: p.Topic, Partition: p.Partition}]
 		switch t, want := c.Topic(p.Topic), v.Topics.Get(p.Topic).Mirror; {
 		case err != nil:
 			p.Refused = "the source cannot be read: " + err.Error()
@@ -190,12 +191,16 @@ func (s *Service) checkRecopy(ctx context.Context, v *cluster.View, m cluster.Mi
 			p.Refused = "the source no longer has the topic, or hides it from the mirror's user; if it was recreated, raftsman topic delete destroys the local one, and the new one is copied"
 		case !led:
 			p.Refused = "the source cannot be read: the partition has no leader there"
+		case origin.TopicID != p.TopicID:
+			p.From = p.Start
+		default: // a recovery since the halt may have left the source with less
+			p.From = max(p.Start, min(p.From, origin.Stable))
 		}
 	}
 }
 
-// readEnds asks the leaders of a mirror's topics at the source. It fails if the mirror's user may not read one.
-func (s *Service) readEnds(ctx context.Context, m cluster.Mirror) (c source.Cluster, _ source.Ends, _ error) {
+// readOrigins asks the leaders of a mirror's topics at the source. It fails if the mirror's user may not read one.
+func (s *Service) readOrigins(ctx context.Context, m cluster.Mirror) (c source.Cluster, _ map[recopy.Target]partition.Origin, _ error) {
 	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	client, err := s.connect(ctx, m)
@@ -206,5 +211,11 @@ func (s *Service) readEnds(ctx context.Context, m cluster.Mirror) (c source.Clus
 	if c, err = source.List(ctx, client, m); err == nil {
 		err = source.CheckRead(ctx, client, m)
 	}
-	return c, source.ListEnds(ctx, client, c.Topics), err
+	origins := map[recopy.Target]partition.Origin{}
+	source.ListOrigins(ctx, client, c.Topics, func(topic string, index int32, encoded []byte) {
+		var o partition.Origin
+		_ = json.Unmarshal(encoded, &o) // without an origin, all records are saved
+		origins[recopy.Target{Topic: topic, Partition: index}] = o
+	})
+	return c, origins, err
 }

@@ -175,9 +175,59 @@ func TestRecopyAfterAForcedPromotion(t *testing.T) {
 	third.must(nil, third.admin.CommitAllOffsets(ctx, "local", kadm.Offsets{"a": {0: {Topic: "a", At: 2}}}))
 	member := third.Client(kgo.ConsumerGroup("local"), kgo.ConsumeTopics("a"), kgo.DisableAutoCommit())
 	member.PollFetches(ctx)
+	third.must(nil, third.admin.CommitAllOffsets(ctx, "idle", kadm.Offsets{"a": {0: {Topic: "a", At: 3}}}))
 	third.recopy(disk, 0, "group local reads it")
 	member.Close()
 	done = third.recopy(disk, 0, "Emptied:true")
-	expect.That(savedValues(t, disk, done), done.Groups).Is(t, "map[committed:[both done late] undecided:[open]]", "[{local 2}]")
+	expect.That(savedValues(t, disk, done), done.Groups).Is(t, "map[committed:[both done late] undecided:[open]]", "[{idle 3} {local 2}]")
 	third.wantValues("both 1 2 3 4 5 6 7 8 9")
+}
+
+// The former primary deletes a record that the new one has. Only if that is unexpired must it be copied again.
+func TestFailbackKeepsWhatOnlyTheNewPrimaryRetains(t *testing.T) {
+	t.Parallel()
+	for setting, halted := range map[string]int{"retention.ms=-1": 1, "retention.ms=86400000": 1, "retention.ms=600000": 0, "retention.bytes=1": 0} {
+		t.Run(setting, func(t *testing.T) {
+			d, ctx := startDrill(t), t.Context()
+			a, b := d.primary, d.standby
+			trim := func(offset int64) {
+				a.must(a.admin.DeleteRecords(ctx, kadm.Offsets{"a": {0: {Topic: "a", At: offset}}}))
+			}
+			trim(1)
+			a.must(a.Client().ProduceSync(ctx, &kgo.Record{Topic: "a", Value: []byte("old"), Timestamp: time.Now().Add(-time.Hour)}).First())
+			a.writeValues("new")
+			testwait.True(t, "the copy", func() bool {
+				starts, _ := b.admin.ListStartOffsets(ctx, "a")
+				ends, _ := b.admin.ListEndOffsets(ctx, "a")
+				return starts["a"][0].Offset == 1 && ends["a"][0].Offset == 3
+			})
+			b.post("a/promote", `{"force":true}`, "promoting")
+			b.status("a", `"partition_states":{"promoted":1}`)
+			name, value, _ := strings.Cut(setting, "=")
+			b.must(b.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, "a"))
+			trim(2)
+			if expect.That(d.run("", "<nil>").Halted).Is(t, halted); halted > 0 {
+				expect.That(len(a.recopy(vfs.NewMem(), 0, "Emptied:true").Files)).Is(t, 0)
+				a.wantValues("old new")
+			}
+		})
+	}
+}
+
+func TestRecopyLeavesGroupsToTheMirror(t *testing.T) {
+	d, ctx := startDrill(t), t.Context()
+	a, b := d.primary, d.standby
+	b.status("a", `"copied":1`)
+	b.post("a/promote", `{"force":true}`, "promoting")
+	for _, s := range []*site{b, a} {
+		s.write("a", 0, 1)
+		s.must(nil, s.admin.CommitAllOffsets(ctx, "g", kadm.Offsets{"a": {0: {Topic: "a", At: 2}}}))
+	}
+	d.run("", "<nil>")
+	b.must(b.admin.DeleteGroup(ctx, "g"))
+	expect.That(a.recopy(vfs.NewMem(), 0, "Emptied:true").Groups).Is(t, "[{g 2}]")
+	testwait.True(t, "the removal of the offset", func() bool {
+		offsets, err := a.admin.FetchOffsets(ctx, "g")
+		return err == nil && len(offsets) == 0
+	})
 }

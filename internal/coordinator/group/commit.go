@@ -143,6 +143,9 @@ func (m *Machine) offers(g *group, req *kmsg.OffsetCommitRequest) []offer {
 			p := &t.Partitions[j]
 			o := offer{place: place{t.Topic, p.Partition}}
 			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), false, from, noMetadata, now, expires, t.TopicID}
+			if p.LeaderEpoch == KeepOrigin && g.offsets[t.Topic][p.Partition] != nil {
+				o.origin = g.offsets[t.Topic][p.Partition].origin
+			}
 			if req.Version == 1 && p.Timestamp >= 0 {
 				o.at, o.postdated = p.Timestamp, p.Timestamp > now
 			}

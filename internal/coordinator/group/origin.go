@@ -29,6 +29,10 @@ func (m *Machine) clientOrigin(topic string) origin {
 	return origin(m.cfg.Generation(topic) & math.MaxInt16)
 }
 
+// KeepOrigin, as the leader epoch of a committed offset, marks a correction by raftsman mirror recopy.
+// That does not make the offset a client's own, so the mirror still replaces or removes it.
+const KeepOrigin = math.MinInt32
+
 // ownOffset reports whether a client has committed an offset since the topic began to be mirrored. The
 // record of an offset with a time of expiry cannot have an origin, so it counts as a client's.
 func (m *Machine) ownOffset(topic string, o *offset) bool {

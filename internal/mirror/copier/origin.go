@@ -2,6 +2,8 @@ package copier
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +22,9 @@ type reversal struct {
 	epochEnd  func(epoch int32) (found int32, end int64, err error)
 	// batchAt returns the first batch that reaches an offset, or nil if there is none on the local disk.
 	batchAt func(offset int64) (record.Batch, error)
+	// deleted counts the offsets below the log start that the source's retention keeps. After the next
+	// switch, the source would follow that start, and delete them too.
+	deleted int64
 }
 
 // judge returns the step that ends the verification, given the source's encoded partition.Origin.
@@ -36,10 +41,13 @@ func (r reversal) judge(encoded []byte) (step partition.MirrorStep, err error) {
 	case err != nil:
 		return step, fmt.Errorf("compare the local log with the source: %w", err)
 	case why != "":
+	case common == end && r.deleted > 0:
+		return partition.MirrorStep{DivergedAt: &end, Halt: fmt.Sprintf("this cluster has deleted offsets %d to %d, which the source keeps: "+
+			"raftsman mirror recopy copies them again", at-r.deleted, at-1)}, nil
 	case common == end:
 		return partition.MirrorStep{Verified: true, SourcePosition: partition.SourcePosition{SourceEnd: end, CaughtUp: max(o.Time, 1), Synced: true}}, nil
 	case common < o.End:
-		at, why = max(at, common), "transactions were open when the source was promoted"
+		at, why = max(at, common), fmt.Sprintf("transactions were open when the source was promoted at offset %d", o.End)
 	default:
 		at, why = max(at, common), fmt.Sprintf("the source was promoted at offset %d, and this log ends at %d", o.End, end)
 	}
@@ -78,12 +86,40 @@ func (r reversal) mismatch(o partition.Origin) (string, error) {
 	return "", nil
 }
 
+// listRetained returns the source's first unexpired offsets, for the feeds of a failback whose logs start later.
+// In a planned switch, that only means that the source has missed the last trim.
+func (c *connection) listRetained(ctx context.Context, feeds []*feed, starts map[named]answer) (map[named]answer, error) {
+	var later []*feed
+	from := map[*feed]int64{}
+	for _, f := range feeds {
+		var o partition.Origin
+		start := starts[named{f.topic, f.index}]
+		if !f.reversed || start.offset >= f.first || json.Unmarshal(start.origin, &o) != nil || o.Retains == nil {
+			continue
+		}
+		if v := f.router.copier.opts.Store.View(); v.Mirrors[v.Topics.Get(f.topic).Mirror.Name].Switch.Failback {
+			later, from[f] = append(later, f), cmp.Or(*o.Retains, listEarliest)
+		}
+	}
+	if len(later) == 0 {
+		return nil, nil
+	}
+	all, err := c.listOffsetsAt(ctx, later, func(f *feed) int64 { return from[f] })
+	if err == nil && len(all) < len(later) {
+		err = errOmitted
+	}
+	return all, err
+}
+
 // checkOrigin prepares the verdict on a reversed partition. The next fetch confirms the source's topic id.
-func (f *feed) checkOrigin(start answer) {
+func (f *feed) checkOrigin(start answer, retained map[named]answer) {
 	p := f.mirror.Partition()
 	r := reversal{topicID: p.Identity().TopicID, epochEnd: p.EpochEnd, batchAt: f.localBatch}
 	r.offsets, _ = p.Offsets()
 	r.compacted, _ = f.mirror.Compaction()
+	if first, asked := retained[named{f.topic, f.index}]; asked && first.offset >= 0 {
+		r.deleted = r.offsets.Start - first.offset
+	}
 	step, err := r.judge(start.origin)
 	if err != nil {
 		f.retry(err)

@@ -47,6 +47,10 @@ func (c *connection) verify(ctx context.Context, feeds []*feed) error {
 	if err != nil {
 		return err
 	}
+	retained, err := c.listRetained(ctx, feeds, starts)
+	if err != nil {
+		return err
+	}
 	gapped := slices.DeleteFunc(slices.Clone(feeds), func(f *feed) bool { return !f.endsInGap() })
 	gapEnds, err := c.epochEnds(ctx, gapped, func(f *feed) int32 { return f.stored.SourceEpoch })
 	if err != nil {
@@ -56,13 +60,13 @@ func (c *connection) verify(ctx context.Context, feeds []*feed) error {
 		start, listed := starts[named{f.topic, f.index}]
 		end, answered := ends[named{f.topic, f.index}]
 		gapEnd, gapAnswered := gapEnds[named{f.topic, f.index}]
-		switch code := cmp.Or(start.code, end.code, gapEnd.code); {
+		switch code := cmp.Or(start.code, end.code, gapEnd.code, retained[named{f.topic, f.index}].code); {
 		case !listed || !answered || f.endsInGap() && !gapAnswered:
 			f.retry(errOmitted)
 		case code != 0:
 			f.retry(sourceError(kerr.ErrorForCode(code)))
 		case f.reversed:
-			f.checkOrigin(start)
+			f.checkOrigin(start, retained)
 		default:
 			f.sourceStart, f.truncated, f.stage = start.offset, f.truncation(end, gapEnd), comparing
 		}
@@ -113,13 +117,17 @@ func sameBatch(last partition.MirroredBatch, b record.Batch, compacted bool) boo
 func hasGap(b record.Batch) bool { return b.NumRecords() <= b.LastOffsetDelta() }
 
 func (c *connection) listOffsets(ctx context.Context, feeds []*feed, timestamp int64) (map[named]answer, error) {
+	return c.listOffsetsAt(ctx, feeds, func(*feed) int64 { return timestamp })
+}
+
+func (c *connection) listOffsetsAt(ctx context.Context, feeds []*feed, timestamp func(*feed) int64) (map[named]answer, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for i, f := range feeds {
 		if i == 0 || f.topic != feeds[i-1].topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: f.topic})
 		}
 		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = f.index, f.leaderEpoch, timestamp
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = f.index, f.leaderEpoch, timestamp(f)
 		if f.reversed {
 			clientutil.AskOrigin(&p)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -31,7 +32,16 @@ func moveGroups(ctx context.Context, client *kgo.Client, all []*Outcome) error {
 	for _, name := range clientutil.ShareGroups(listed) { // the partition has their state
 		delete(listed, name)
 	}
-	for names := range slices.Chunk(listed.Groups(), 1000) {
+	var running, empty []string
+	for _, name := range listed.Groups() {
+		if listed[name].State == "Empty" {
+			empty = append(empty, name)
+		} else {
+			running = append(running, name)
+		}
+	}
+	// Running groups come first, so that they refuse a partition before any offset has changed.
+	for names := range slices.Chunk(append(running, empty...), 1000) {
 		fetched := adm.FetchManyOffsets(ctx, names...)
 		for _, name := range names {
 			g := fetched[name]
@@ -50,7 +60,7 @@ func moveGroups(ctx context.Context, client *kgo.Client, all []*Outcome) error {
 
 func (o *Outcome) moveGroup(ctx context.Context, adm *kadm.Client, name string, at kadm.Offset) {
 	former := at.At
-	at.At, at.LeaderEpoch = min(former, o.From), -1
+	at.At, at.LeaderEpoch = min(former, o.From), group.KeepOrigin
 	switch err := adm.CommitAllOffsets(ctx, name, kadm.Offsets{at.Topic: {at.Partition: at}}); {
 	case errors.Is(err, kerr.UnknownMemberID):
 		o.Refused = fmt.Sprintf("group %s reads it: stop its consumers until the partition is copied", name)

@@ -45,6 +45,7 @@ type Partition struct {
 	Target
 	TopicID string `json:"topic_id"`          // the local one
 	Epoch   int32  `json:"leader_epoch"`      // 0 if no leader has responded
+	Start   int64  `json:"start"`             // the log start
 	Reason  string `json:"reason,omitempty"`  // of the halt
 	Refused string `json:"refused,omitempty"` // why it cannot be copied again now
 	// The source may lack the records from the offset From on, up to and excluding End.

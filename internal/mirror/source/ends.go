@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Ends has high watermarks by topic and partition. An unknown one is -1.
@@ -21,6 +23,11 @@ func (e Ends) Of(topic string, partition int32) (end int64, known bool) {
 
 // ListEnds asks the leaders of all partitions of the topics.
 func ListEnds(ctx context.Context, client *kgo.Client, topics []Topic) Ends {
+	return ListOrigins(ctx, client, topics, nil)
+}
+
+// ListOrigins is ListEnds that also gives found, unless it is nil, each result of clientutil.OriginOf.
+func ListOrigins(ctx context.Context, client *kgo.Client, topics []Topic, found func(topic string, index int32, origin []byte)) Ends {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -30,6 +37,9 @@ func ListEnds(ctx context.Context, client *kgo.Client, topics []Topic) Ends {
 		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 		for index := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: index, CurrentLeaderEpoch: -1, Timestamp: -1})
+			if found != nil {
+				clientutil.AskOrigin(&topic.Partitions[index])
+			}
 		}
 		req.Topics = append(req.Topics, topic)
 	}
@@ -42,6 +52,9 @@ func ListEnds(ctx context.Context, client *kgo.Client, topics []Topic) Ends {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Partition >= 0 && int(p.Partition) < len(ends[t.Topic]) {
 					ends[t.Topic][p.Partition] = p.Offset
+					if found != nil {
+						found(t.Topic, p.Partition, clientutil.OriginOf(&p))
+					}
 				}
 			}
 		}

@@ -16,6 +16,8 @@ type Origin struct {
 	Stable int64 `json:"stable,omitempty"`
 	// Time, in Unix ms, is no later than the first record from End on.
 	Time int64 `json:"time,omitempty"`
+	// Retains is the result of Mirror.Retains. It is sent, but never stored.
+	Retains *int64 `json:"retains,omitempty"`
 }
 
 func (s *MirrorState) origin() Origin {
@@ -41,4 +43,17 @@ func (m Mirror) Origin() (o Origin, final bool) {
 	}
 	s := m.p.mirror.Load()
 	return s.origin(), !s.open()
+}
+
+// Retains returns the timestamp from which the topic's retention keeps all records, or 0 if they never expire.
+// It returns nil if the partition has reached retention.bytes.
+func (m Mirror) Retains() *int64 {
+	switch s := m.p.currentSettings(); {
+	case !s.CleanupDelete:
+	case s.RetentionBytes >= 0 && m.p.Size()+m.p.Tier().State().Bytes() >= s.RetentionBytes:
+		return nil
+	case s.RetentionTime >= 0:
+		return new(max(m.p.cfg.Now().UnixMilli()-s.RetentionTime.Milliseconds(), 0))
+	}
+	return new(int64)
 }

@@ -31,6 +31,12 @@ func TestRecopyEmptiesOnlyItsOwnHalt(t *testing.T) {
 	elect()
 	r.wantOffsets(0, 0, 0)
 
+	// A follower that has missed this needs no room to sync its old records.
+	follower := newMirroring(t).p
+	solo(follower).ApplyBatch([]*raft.Log{{Term: 1, Data: foreign(0, 2, false), Extensions: follower.Mirror().command(0, MirrorStep{})}})
+	_, _, goals, err := pinLive([]*Partition{follower}, []stageTarget{{dir: follower.cfg.Dir, log: r.p.log.State()}})
+	expect{t}.prints(0, nil)(len(goals), err)
+
 	step(nil, MirrorStep{Halt: "diverged"}, foreign(0, 2, false))
 	step(ErrMirrorStale, MirrorStep{Recopy: &Halt{End: 2}}, nil)
 	expect{t}.prints(2, 0)(r.p.history.end(2, 3, 2))

@@ -87,13 +87,13 @@ func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTa
 // records have all expired, because a full disk may have no room to make those durable.
 func pinLive(live []*Partition, targets []stageTarget) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, goals []seglog.Goal, err error) {
 	byDir = make(map[string]*seglog.Pin)
-	first := make(map[string]int64, len(targets))
+	leader := make(map[string]seglog.State, len(targets))
 	for _, t := range targets {
-		first[t.dir] = firstKept(t.log)
+		leader[t.dir] = t.log
 	}
 	for _, p := range live {
 		p.applyMu.Lock()
-		if err = p.broken; err == nil && p.log != nil && (p.next == 0 || p.next > first[p.cfg.Dir]) {
+		if err = p.broken; err == nil && p.log != nil && (p.next == 0 || p.next > firstKept(leader[p.cfg.Dir], p.log.Life())) {
 			pin := p.log.Pin()
 			pins, byDir[p.cfg.Dir] = append(pins, pin), pin
 			goals = append(goals, seglog.Goal{Log: p.log, State: pin.State()})

@@ -14,18 +14,20 @@ func (s *stager) makeRoom(p *Partition, leader seglog.State) {
 	if p == nil || s.cfg.Segments.Writer.Ledger().State().Level < diskspace.Full {
 		return
 	}
-	life, start := leader.Life(), firstKept(leader)
-	if own := p.Storage().Life(); own < life {
-		life, start = own, math.MaxInt64
-	}
-	if err := p.Storage().removeExpired(life, start); err != nil {
+	life := p.Storage().Life()
+	if err := p.Storage().removeExpired(life, firstKept(leader, life)); err != nil {
 		p.logger.Warn("cannot remove expired segments from a full disk", "err", err)
 	}
 }
 
-// firstKept returns the offset below which a log has no records, not even expired ones.
-func firstKept(st seglog.State) int64 {
-	if len(st.Segments) > 0 {
+// firstKept returns the offset below which a log has no records of a life, not even expired ones.
+func firstKept(st seglog.State, life int64) int64 {
+	switch {
+	case life < st.Life():
+		return math.MaxInt64
+	case life > st.Life():
+		return 0
+	case len(st.Segments) > 0:
 		return min(st.Start, st.Segments[0].Base)
 	}
 	return st.Start
