@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
@@ -27,7 +28,7 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 	if err != nil {
 		return site, err
 	}
-	site = switchover.Site{ClusterID: s.opts.ClusterID, Mirror: v.Mirrors[name]}
+	site = switchover.Site{ClusterID: s.opts.ClusterID, Mirror: v.Mirrors[name], ShareSettings: shareSettings(v)}
 	var step cluster.SwitchStep
 	switch req.Step {
 	case switchover.Look:
@@ -70,6 +71,18 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 	return site, err
 }
 
+func shareSettings(v *cluster.View) map[string][]string {
+	names := map[string][]string{}
+	for group, own := range v.GroupConfigs {
+		for _, name := range slices.Sorted(maps.Keys(own.Config)) {
+			if config.ForShares(name) {
+				names[group] = append(names[group], name)
+			}
+		}
+	}
+	return names
+}
+
 // checkUnopened asks the partitions before a cancellation, because etcd may have been restored from before the
 // promotion. All must respond only if the mirror does not know the switch: an offline one is a reason to cancel.
 func (s *Service) checkUnopened(ctx context.Context, v *cluster.View, name, id string) error {
@@ -90,7 +103,7 @@ func (s *Service) checkUnopened(ctx context.Context, v *cluster.View, name, id s
 
 // checkReverse tries, without a change, whether this cluster can be sealed and then follow its standby.
 func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string, req switchover.Request) (site switchover.Site, _ error) {
-	site.Mirror = req.Mirror
+	site.Mirror, site.ShareSettings = req.Mirror, shareSettings(v)
 	if len(site.Mirror.From) == 0 {
 		p, err := s.opts.Sources.Profile(site.Mirror)
 		if err != nil {

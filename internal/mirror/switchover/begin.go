@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
 // readyWithin is how long a switch waits for a standby that is not ready, before it gives up without a change.
@@ -126,7 +127,18 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 	if lasting := m.Loss.Lasting(); err == nil && len(lasting) > 0 {
 		return fmt.Errorf("the standby is not ready: %s", strings.Join(lasting, "; "))
 	}
-	return err
+	return cmp.Or(err, hiddenSettings(m.Findings, source, target))
+}
+
+// hiddenSettings fails for a share group's setting that the mirror's user cannot read, and the target lacks.
+// The reverse mirror would remove it at the source too.
+func hiddenSettings(found []report.Finding, source, target Site) error {
+	for _, f := range found {
+		if name := firstMissing(source.ShareSettings[f.Subject], target.ShareSettings[f.Subject]); f.Code == report.GroupSettingsUnreadable && name != "" {
+			return fmt.Errorf("share group %q would lose %s: allow the mirror's user DescribeConfigs on the group at the source, or set it here", f.Subject, name)
+		}
+	}
+	return nil
 }
 
 // firstMissing returns the first of some names that a sorted list lacks, or "".

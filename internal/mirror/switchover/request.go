@@ -76,6 +76,8 @@ type Site struct {
 	Held map[string]cluster.TopicMirror `json:"held,omitempty"`
 	// Readable are the sorted topics of the target that the reverse mirror can copy.
 	Readable []string `json:"readable,omitempty"`
+	// ShareSettings has the sorted names of each share group's own settings.
+	ShareSettings map[string][]string `json:"share_settings,omitempty"`
 	// Obstacle says why a new switch should not begin.
 	Obstacle string `json:"obstacle,omitempty"`
 }
