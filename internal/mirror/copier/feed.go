@@ -107,6 +107,9 @@ func (f *feed) wants(maxBytes int32) (int64, int32) {
 	if f.rereads() {
 		return f.last.End - 1, f.last.Bytes
 	}
+	if f.reversed { // the response only confirms the topic's id
+		maxBytes = 1
+	}
 	return max(f.next, f.sourceStart), maxBytes
 }
 

@@ -82,3 +82,13 @@ func FuzzOrigin(f *testing.F) {
 		}
 	})
 }
+
+// The records of that fetch are dropped, and fetched again after the verdict.
+func TestOriginCheckFetchesOneBatchAtMost(t *testing.T) {
+	for reversed, want := range map[bool]int32{true: 1, false: maxFetchBytes} {
+		f := feed{stage: comparing, reversed: reversed, next: 10}
+		if offset, size := f.wants(maxFetchBytes); offset != 10 || size != want {
+			t.Errorf("reversed %t: wants %d bytes at offset %d, want %d at 10", reversed, size, offset, want)
+		}
+	}
+}
