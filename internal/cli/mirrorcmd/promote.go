@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ type promotion struct {
 	format  output.Format
 
 	findings []report.Finding // the last ones while the promotion waited
+	sealed   []report.Topic   // before the promotion
 }
 
 // outcome adds up the topics that a promotion selects.
@@ -49,6 +51,7 @@ type outcome struct {
 
 	writable int  // partitions
 	refusing bool // some topic still refuses producers with an error that they do not retry
+	released bool // some topic has left the mirror, and this cluster is still a standby
 }
 
 func newPromote() *cobra.Command {
@@ -96,6 +99,7 @@ func (p *promotion) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	p.sealed = slices.DeleteFunc(m.Topics, func(t report.Topic) bool { return t.State != string(report.Sealed) || !p.selects(t.Name) })
 	for _, f := range m.Findings {
 		if f.Code == report.GroupSettingsDiffer || f.Impact == report.ImpactListed {
 			output.Warnf(cmd.ErrOrStderr(), "group %q: %s", f.Subject, f.Message)
@@ -202,6 +206,15 @@ func (p *promotion) look(cmd *cobra.Command) (m report.Mirror, o outcome, err er
 		selected = []report.Summary{m.Summary}
 		o.refusing = o.refusing || m.State != promoted && (m.State != promoting || len(o.Topics) == 0)
 	}
+	for _, t := range p.sealed { // one that the new primary lacks leaves the mirror at its promotion
+		if !slices.Contains(o.Topics, t.Name) {
+			s := report.Summary{States: map[report.State]int{}, LastKnownLag: new(int64)}
+			for _, n := range t.States {
+				s.States[report.Promoted] += n
+			}
+			o.Topics, selected, o.released = append(o.Topics, t.Name), append(selected, s), m.State != promoted
+		}
+	}
 	if len(selected) == 0 {
 		return m, o, exitcode.With(exitcode.Refused, fmt.Errorf("--topics matches no topic of mirror %s that you may describe; see raftsman mirror status %[1]s", p.name))
 	}
@@ -233,6 +246,10 @@ func (o outcome) table(w io.Writer) {
 	lossTable(w, o.Loss, len(o.Loss))
 	if abortedTable(w, o.Aborted); len(o.Loss)+len(o.Aborted) > 0 {
 		fmt.Fprintln(w)
+	}
+	if o.released {
+		fmt.Fprintln(w, "this cluster is still the standby of the mirror's other topics")
+		return
 	}
 	fmt.Fprintln(w, "restart the remaining clients with this cluster's address, and revoke write permission at the source")
 }

@@ -72,6 +72,14 @@ func TestProducersMoveOnlyWhenThePromotionIsNear(t *testing.T) {
 	f(false, func(m *report.Mirror) { m.Topics[0].State = "mirrored" })
 }
 
+func TestPromotedTopicLeavesAReverseMirror(t *testing.T) {
+	before := statusWith("sealed", report.Partition{State: report.Sealed})
+	out, _ := promoteOn(t, before, report.Mirror{Name: "old", State: "running"}, "--force", "--yes", "--topics", "t")
+	if !strings.Contains(out, "still the standby") || strings.Contains(out, "restart") {
+		t.Errorf("got %s", out)
+	}
+}
+
 func TestForcedPromotionListsTheLoss(t *testing.T) {
 	before := statusWith("mirrored", report.Partition{State: report.Stalled})
 	before.Loss = report.Loss{
