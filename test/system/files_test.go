@@ -22,7 +22,7 @@ import (
 func (c *cluster) walDir(id int) string { return filepath.Join(c.DataDir(id), "wal") }
 
 // metric is the sum of a node's series of that name; 0 when it does not answer.
-func (c *cluster) metric(id int, name string) (sum float64) {
+func (c *cluster) metric(id int, name string) float64 {
 	client := http.Client{Timeout: time.Second}
 	resp, err := client.Get("http://" + c.HTTP[id-1] + "/metrics")
 	if err != nil {
@@ -30,7 +30,12 @@ func (c *cluster) metric(id int, name string) (sum float64) {
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
-	for line := range strings.Lines(string(body)) {
+	return sumSeries(string(body), name)
+}
+
+// sumSeries adds up the series of a name in a scrape.
+func sumSeries(scrape, name string) (sum float64) {
+	for line := range strings.Lines(scrape) {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok || rest[0] != ' ' && rest[0] != '{' {
 			continue

@@ -4,6 +4,7 @@ package system
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -129,15 +130,20 @@ func (s *site) joining(via int, more ...string) []string {
 	return append([]string{"--join", s.HTTP[via-1], "--join-token", strings.TrimSpace(s.admin("security", "join-token"))}, more...)
 }
 
-// try runs a command as the administrator, and returns its standard output.
-func (s *site) try(stdin string, args ...string) (string, error) {
-	ctx, cancel := contextOf(s.t, 3*time.Minute)
-	defer cancel()
+func (s *site) adminCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, cmp.Or(s.program, harness.Binary(s.t, "raftsman")), args...)
 	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(s.Kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.HTTP, ","))
 	if name := s.data(1, "client", profile.FileName); fileExists(name) {
 		cmd.Env = append(cmd.Env, "RAFTSMAN_PROFILE_FILE="+name)
 	}
+	return cmd
+}
+
+// try runs a command as the administrator, and returns its standard output.
+func (s *site) try(stdin string, args ...string) (string, error) {
+	ctx, cancel := contextOf(s.t, 3*time.Minute)
+	defer cancel()
+	cmd := s.adminCommand(ctx, args...)
 	var errs strings.Builder
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &errs
 	out, err := cmd.Output()

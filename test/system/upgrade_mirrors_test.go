@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os/exec"
+	"regexp"
 	"strings"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
@@ -93,6 +97,29 @@ func (u *upgrade) writeMirrored() {
 		return err
 	})
 	u.want.offsets[groupPartition{mirroredGroup, mirroredLog}] = want
+}
+
+// checkSwitchRefused tries a switch with a release that has mirrors but no switches. The refusal must match
+// a pattern and change no mirror, and the source's next records and offsets must be copied.
+func (u *upgrade) checkSwitchRefused(pattern string) {
+	u.t.Helper()
+	if !u.hasLevel6() || u.releasedLevel >= featurelevel.Switches {
+		return
+	}
+	mirrors := func() string {
+		return u.etcdctl("get", "--prefix", keyBase+"mirrors/") + u.source.etcdctl("get", "--prefix", keyBase+"mirrors/")
+	}
+	before := mirrors()
+	out, err := u.cli(u.current, "mirror", "switch", mirroredLog.topic, "--source-http", u.source.HTTP[0])
+	if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != exitcode.Refused || !regexp.MustCompile(pattern).MatchString(out) {
+		u.t.Fatalf("the switch must be refused with %q: %v\n%s", pattern, err, out)
+	}
+	if after := mirrors(); after != before {
+		u.t.Fatalf("a refused switch has changed the mirrors from\n%s\nto\n%s", before, after)
+	}
+	u.writeMirrored()
+	u.checkMirrors("after a refused switch")
+	u.step("a switch is refused: %s", lastLine(out))
 }
 
 // promote ends a mirror, and writes to its topic on both clusters. The source's records must never arrive.
