@@ -43,7 +43,7 @@ func (r *round) seal(ctx context.Context) {
 				r.wait("%s/%d is not sealed: %s", topic, p.Partition, p.Reason)
 			case p.State != report.Sealed || p.Generation != r.view.Topics.Get(topic).Mirror.Generation:
 				r.wait("%s/%d is not sealed yet", topic, p.Partition)
-			case p.OpenTransactions > 0:
+			case p.OpenTransactions > 0 && len(r.result.Waiting) == 0: // one transaction can be open in many partitions
 				r.wait("%s/%d has an open transaction; if this lasts, see raftsman txn list", topic, p.Partition)
 			}
 		}

@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -169,9 +170,17 @@ func (s *Service) probe(ctx context.Context, m cluster.Mirror) error {
 	defer client.Close()
 	id, err := source.Identify(ctx, client)
 	if err != nil {
-		return err
+		return explainTimeout(err, m)
 	}
 	return s.checkSource(id, m.ClusterID)
+}
+
+// explainTimeout replaces the error of a client that probeTimeout has closed.
+func explainTimeout(err error, m cluster.Mirror) error {
+	if errors.Is(err, kgo.ErrClientClosed) {
+		return fmt.Errorf("the cluster at %s did not respond within %v", strings.Join(m.From, ","), probeTimeout)
+	}
+	return err
 }
 
 // checkSource compares a source's cluster id with the expected one, if there is one.

@@ -124,7 +124,7 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 		site.Readable, err = s.readable(ctx, v, name, site.Mirror)
 	}
 	if err != nil {
-		site.Obstacle = err.Error()
+		site.Obstacle = explainTimeout(err, site.Mirror).Error()
 	}
 	return site, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/switchover"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 type switching struct {
@@ -123,7 +125,7 @@ func (s *switching) driver(cmd *cobra.Command, name string) (*switchover.Driver,
 	given := &s.reverse.given
 	u := httpapi.MirrorUpdate{From: ifGiven(cmd, "reverse-from", &given.From), Credentials: ifGiven(cmd, "reverse-credentials", &given.Credentials), Config: config}
 	return &switchover.Driver{
-		Target: side{"this cluster", cmd, &s.to.HTTPFlags}, Source: side{"the source", atSource, flags},
+		Target: side{"this cluster", cmd, &s.to.HTTPFlags}, Source: side{theSource, atSource, flags},
 		Name: name, ReverseName: s.reverseName, Define: u.Apply,
 		Approve: func(topics []string) error {
 			return s.confirm.Confirm(cmd, fmt.Sprintf("Stop writes to %s at the source of mirror %s?", output.Plural(len(topics), "topic", "topics"), name))
@@ -154,6 +156,8 @@ func switchTable(w io.Writer, r switchover.Result) {
 	}
 }
 
+const theSource = "the source"
+
 // A side implements switchover.Cluster. Its requests use the context of its command.
 type side struct {
 	called string
@@ -169,6 +173,9 @@ func (s side) Switch(_ context.Context, mirror string, req switchover.Request) (
 	err = s.http.Call(s.cmd, http.MethodPost, "/mirrors/"+mirror+"/switch", req, &site)
 	if cmdutil.LacksRoute(err) || cmdutil.HasStatus(err, http.StatusMethodNotAllowed) {
 		return site, switchover.Refusal{Err: fmt.Errorf("%s is too old for a switch: upgrade all its nodes, and run raftsman cluster level --raise", s.called)}
+	}
+	if err != nil && s.called == theSource && strings.Contains(err.Error(), tlsnet.PlaintextRefusal) { // it names the other cluster's flag
+		return site, switchover.Refusal{Err: errors.New("the source requires TLS: give its profile with --source-profile or --source-profile-file")}
 	}
 	return site, s.explain(err, cmdutil.IsRefusal(err))
 }

@@ -74,7 +74,7 @@ var mirrorKinds = []struct {
 	}},
 	{MirrorLate, Finding{
 		Kind: "mirror-late-records", Severity: Degraded, What: "the source of mirror $SUBJECT has $OFFSETS that its promoted topics lack",
-		Do: "stop the producers at the source, and copy those records if you need them; once all topics are promoted, run raftsman mirror delete $SUBJECT, which destroys no records",
+		Do: "stop the producers at the source, and copy those records if you need them; to make a raftsman source the standby, run raftsman mirror switch $SUBJECT; otherwise, once all topics are promoted, run raftsman mirror delete $SUBJECT, which destroys no records",
 	}},
 	// The copy equals the source again, so nothing is left to repair.
 	{MirrorMissed, Finding{
