@@ -46,7 +46,7 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 		}
 		groupTable(w, m.Groups)
 		lossTable(w, m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), shownProblems)
-		problemLines(w, m, known, report.Halted, fmt.Sprintf("if the cause cannot be removed, save, empty and copy it again with raftsman mirror recopy %s --save DIR, or keep what it has with raftsman mirror promote %[1]s --topics TOPIC --force", m.Name))
+		problemLines(w, m, known, report.Halted, fmt.Sprintf("if the cause cannot be removed, save, empty and copy it again with raftsman mirror recopy %s --save DIR, or keep what it has with raftsman mirror promote %[1]s --topics TOPIC --force, which makes it writable on both clusters", m.Name))
 		problemLines(w, m, known, report.Stalled, "remove the cause; copying continues by itself")
 		if len(m.Findings) > 0 {
 			fmt.Fprintln(w)

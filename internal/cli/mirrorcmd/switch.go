@@ -103,7 +103,7 @@ func (s *switching) run(cmd *cobra.Command, name string) error {
 	if err := output.Render(cmd, s.format, res, func(w io.Writer) { switchTable(w, res) }); err != nil || res.Halted+res.Sealed == 0 {
 		return err
 	}
-	return exitcode.With(exitcode.Unfinished, fmt.Errorf("on the former primary, %d partitions have halted and %d stay sealed: there, raftsman mirror status %s shows why, and raftsman mirror recopy %[3]s repairs halted ones",
+	return exitcode.With(exitcode.Unfinished, fmt.Errorf("some partitions of the former primary do not follow (%d halted, %d sealed): there, raftsman mirror status %s shows why, and raftsman mirror recopy %[3]s repairs halted ones",
 		res.Halted, res.Sealed, res.Reverse))
 }
 

@@ -14,8 +14,9 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
-// readyWithin is how long a switch waits for a standby that is not ready, before it gives up without a change.
-const readyWithin = 20 * time.Second
+// A switch gives up without a change if the source cannot read the target for reachableWithin, or if the target is
+// not ready for readyWithin. That outlasts the session of a consumer that was killed there.
+const reachableWithin, readyWithin = 10 * time.Second, time.Minute
 
 // look reads both mirrors. Every later step at the target follows this reading of the source, so its switch is
 // at least as recent as the one that it replaces or unseals there.
@@ -94,7 +95,7 @@ func (d *Driver) awaitReady(ctx context.Context) (cluster.Mirror, error) {
 		if checked, err = d.Source.Switch(ctx, d.ReverseName, d.sealing(Check, "new", def)); err == nil {
 			err = d.ready(ctx, checked)
 		}
-		if err != nil && time.Since(began) >= readyWithin {
+		if waited := time.Since(began); err != nil && (waited >= readyWithin || waited >= reachableWithin && checked.Obstacle != "") {
 			return refusef("%w; this run has changed nothing", err)
 		}
 		return err
@@ -108,7 +109,7 @@ func (d *Driver) awaitReady(ctx context.Context) (cluster.Mirror, error) {
 // ready says what would keep both clusters read-only, or leave the new primary without a standby.
 func (d *Driver) ready(ctx context.Context, source Site) error {
 	if source.Obstacle != "" {
-		return fmt.Errorf("the source could not follow this cluster; check --reverse-from and --reverse-credentials: %s", source.Obstacle)
+		return fmt.Errorf("the other cluster could not follow this one: check --reverse-from, and give --reverse-credentials if this one is secured; with this cluster as its source, it reports: %s", source.Obstacle)
 	}
 	target, err := d.Target.Switch(ctx, d.Name, Request{Step: Look})
 	if err != nil {

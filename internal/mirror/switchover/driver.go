@@ -93,7 +93,9 @@ func (d *Driver) exchange(ctx context.Context, res *Result) error {
 		res.ReadOnlySeconds = new(time.Since(d.sealedAt).Seconds())
 	}
 	d.writable = true
-	d.Passed("this cluster is writable: restart the clients with its addresses")
+	if !s.Failback {
+		d.Passed("this cluster is writable: restart the clients with its addresses")
+	}
 	if err := d.retry(ctx, func() error { _, err := d.sealedEnds(ctx, s); return err }); err != nil {
 		return err
 	}
@@ -165,7 +167,7 @@ func (d *Driver) following(ctx context.Context, res *Result) error {
 	}
 	left := m.States[report.Starting] + m.States[report.Stalled] + m.States[report.Sealed] - res.Sealed
 	if left > 0 || m.State == string(report.Sealed) || m.State == string(report.Promoted) {
-		return fmt.Errorf("%d partitions of the former primary do not follow yet: %s", left, cmp.Or(why, "they are starting"))
+		return fmt.Errorf("the former primary does not follow yet in %d of %d partitions: %s", left, res.Partitions, cmp.Or(why, "they are starting"))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"pkg/node"},
 	{"internal/admin"},
 	{"internal/mirror"},
-	{"internal/mirror/preflight"},
+	{"internal/mirror/preflight", "internal/mirror/loss"},
 	{"internal/mirror/copier", "internal/mirror/offsets", "internal/mirror/acls"},
 	{"internal/mirror/source"},
 	{"internal/broker", "internal/broker/lag", "internal/delivery/deadletter"},

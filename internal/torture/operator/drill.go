@@ -243,7 +243,7 @@ func (d *drill) failOver(ctx context.Context) error {
 	d.attempts(ctx)
 	d.settle(ctx)
 	err = d.command(ctx, d.standby, d.switchLine(false), fate{})
-	if d.swap(); !mayDiverge || err == nil || exitcode.Of(err) != exitcode.Unfinished || !strings.Contains(err.Error(), "have halted and 0 stay sealed") {
+	if d.swap(); !mayDiverge || err == nil || exitcode.Of(err) != exitcode.Unfinished || !strings.Contains(err.Error(), " halted, 0 sealed") {
 		return violates(operationsEnd, err)
 	}
 	d.count("recopies")

@@ -64,7 +64,7 @@ func (d *drill) command(ctx context.Context, at *DrillSite, line string, f fate)
 		return nil
 	}
 	err := d.Execute(process, append(strings.Fields(line), "--http", addresses(at)), io.Discard, io.Discard, func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := d.dial(ctx, "tcp", addr)
+		conn, err := d.dial(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (d *drill) command(ctx context.Context, at *DrillSite, line string, f fate)
 	return nil
 }
 
-func (d *drill) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+func (d *drill) dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return d.Dial(ctx, addr)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -108,7 +109,7 @@ func (d *drill) runSession(ctx context.Context, w *worker, rnd *rand.Rand) error
 }
 
 func (d *drill) withClient(ctx context.Context, at *DrillSite, use func(*kgo.Client) error, opts ...kgo.Opt) error {
-	k, err := kgo.NewClient(append(opts, kgo.SeedBrokers(at.Brokers...), kgo.Dialer(d.dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(500*time.Millisecond),
+	k, err := dial.Kafka(d.dial, append(opts, kgo.SeedBrokers(at.Brokers...), kgo.MetadataMinAge(500*time.Millisecond),
 		kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -173,7 +174,8 @@ func (d *drill) get(ctx context.Context, addr, path string, out any) error {
 	if err != nil {
 		return err
 	}
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DialContext: d.dial, DisableKeepAlives: true}}
+	req.Close = true
+	client := http.Client{Timeout: 2 * time.Second, Transport: dial.HTTP(d.dial)}
 	resp, err := client.Do(req)
 	if err != nil {
 		return err
