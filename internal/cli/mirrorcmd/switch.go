@@ -46,7 +46,7 @@ If the command ends early, both clusters may be read-only. Run it again to conti
 --cancel to make the source writable again. After a forced promotion, it makes the returned
 source the standby; partitions that have diverged halt until raftsman mirror recopy.
 
-The --reverse flags define the source's new mirror. Later switches remember them.
+The source's new mirror is the reverse mirror. Later switches remember its settings.
 
 Exit codes: 0 done; 1 a cluster does not respond; 2 usage; 3 refused; 4 cancelled;
 5 unfinished after --timeout or an interruption, or some partitions do not follow.`,

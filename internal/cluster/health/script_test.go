@@ -192,6 +192,9 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Rebalance.Paused = true
 	case "mirror-paused":
 		v.Mirrors = map[string]cluster.Mirror{args[0]: {Paused: true}, "running": {}, "promoted": {Paused: true, Promoted: true}}
+	case "switch":
+		s := cluster.Switch{State: cluster.SwitchState(args[0]), Peer: "west"}
+		v.Mirrors = map[string]cluster.Mirror{"east": {Switch: s}, "finished": {Switch: s, Promoted: true}}
 	case "delay":
 		w.in.RebuildDelay = span(t, args[0])
 	case "disk":

@@ -93,6 +93,7 @@ var routeCases = []webCase{
 	{route: "POST /mirrors/{name}", path: "/mirrors/none", body: "{}", needs: alterCluster, status: malformed},
 	{route: "POST /mirrors/{name}/validate", path: "/mirrors/none/validate", body: "{}", needs: alterCluster, status: malformed},
 	{route: "POST /mirrors/{name}/update", path: "/mirrors/none/update", body: "{}", needs: alterCluster, status: notFound},
+	{route: "POST /mirrors/{name}/switch", path: "/mirrors/none/switch", body: "{}", needs: alterCluster, status: malformed},
 	{route: "POST /mirrors/{name}/recopy", path: "/mirrors/none/recopy", body: "{}", needs: alterCluster, status: notFound},
 	{route: "POST /mirrors/{name}/pause", path: "/mirrors/none/pause", body: "{}", needs: alterCluster, status: notFound},
 	{route: "POST /mirrors/{name}/resume", path: "/mirrors/none/resume", body: "{}", needs: alterCluster, status: notFound},
