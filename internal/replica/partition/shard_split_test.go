@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -103,11 +104,14 @@ func (m *splitModel) newNode(d *disk) *splitNode {
 	return n
 }
 
+// progressOf orders the states of a log. A recopy lowers its next offset.
+func progressOf(st seglog.State) int64 { return st.Life()<<48 + st.Next }
+
 func (n *splitNode) earlier(p Identity) (best Copy, ok bool) {
 	names, _ := n.next.mem.List("/" + CopiesDir)
 	for _, name := range names {
 		c, err := ReadCopy(n.next.mem, vfs.Join("/"+CopiesDir, name))
-		if err == nil && nameOf(c.Identity) == nameOf(p) && !c.Corrupt && c.Manifest.Log.Next >= best.Manifest.Log.Next {
+		if err == nil && nameOf(c.Identity) == nameOf(p) && !c.Corrupt && progressOf(c.Manifest.Log) >= progressOf(best.Manifest.Log) {
 			best, ok = c, true
 		}
 	}
@@ -140,7 +144,7 @@ func (m *splitModel) checkKept(n *splitNode) {
 	for i, r := range n.sources {
 		n.logged[i] = max(n.logged[i], int(r.shard.applied.Load()))
 		for _, p := range r.shard.Partitions() {
-			n.had[nameOf(p.Identity())] = max(n.had[nameOf(p.Identity())], p.next)
+			n.had[nameOf(p.Identity())] = max(n.had[nameOf(p.Identity())], progressOf(p.log.State()))
 		}
 		n.showLog(i)
 		stored := r.shard.Stored()
@@ -149,7 +153,7 @@ func (m *splitModel) checkKept(n *splitNode) {
 			if n.next.begun() || slices.Contains(stored, p) {
 				continue
 			}
-			if c, _ := n.earlier(p); c.Manifest.Log.Next < n.had[nameOf(p)] {
+			if c, _ := n.earlier(p); progressOf(c.Manifest.Log) < n.had[nameOf(p)] {
 				m.fatalf("a node has deleted its records of %s", nameOf(p))
 			}
 		}
