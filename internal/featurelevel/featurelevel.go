@@ -48,6 +48,8 @@ const (
 	Evidence = 7
 	// Switches has sealed topics, generations of mirrored partitions, and the fields that mirrors' keys gained with them.
 	Switches = 7
+	// Queues has the back-off, redrives and counts of lost jobs of share groups, and nodes' claims on their members.
+	Queues = 7
 )
 
 // Node is a node as its level is judged.
