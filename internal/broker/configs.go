@@ -123,6 +123,8 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 			errs[i] = err
 		case c.Resource.Type != kafka.ConfigTopic && c.SetsShares() && b.Store.View().Level.Level < featurelevel.ShareGroups:
 			errs[i] = kafka.Errorf(kerr.UnsupportedVersion, "the configurations of share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
+		case c.Resource.Type == kafka.ConfigGroup && c.SetsBackoff() && b.Store.View().Level.Level < featurelevel.Queues:
+			errs[i] = kafka.Errorf(kerr.InvalidConfig, "the back-off of share groups needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Queues)
 		case c.Resource.Type == kafka.ConfigGroup:
 			errs[i] = b.alterGroup(ctx, c, validateOnly)
 		case c.Resource.Type != kafka.ConfigTopic:

@@ -50,7 +50,8 @@ func (s *Service) Begin(p *partition.Partition, group string) (begun bool, err e
 }
 
 // Acquire locks records for a member. It does not wait for new records or for tiered storage. It may wait
-// for a round trip, because a deposed leader would deliver what its successor has confirmed.
+// for a round trip, because a deposed leader would deliver what its successor has confirmed, and
+// for another before a last delivery. One member's calls must not overlap.
 func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	w, err := s.window(p, f.Group)
 	if err != nil {
@@ -58,23 +59,28 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	}
 	settings := s.opts.Settings(f.Group)
 	w.waiters.add(f.Bell) // before the state is read, so that no change is missed
-	if _, ok, err := w.next(f, settings); !ok {
-		return Acquired{}, err
+	offset, last, ok, err := w.next(f, settings)
+	f.Isolated = ok && last
+	if admitted, readErr := s.admit(w, member{f.Group, f.Member}, offset, f.Isolated); !admitted || !ok {
+		return Acquired{}, cmp.Or(err, readErr)
 	}
 	if err := p.Shares().Confirm(w.leaderEpoch, f.Arrived); err != nil {
 		return Acquired{}, err
 	}
 	w.reading.Lock()
 	defer w.reading.Unlock()
-	offset, ok, err := w.next(f, settings)
+	offset, last, ok, err = w.next(f, settings)
 	if !ok {
 		return Acquired{}, err
+	} else if last != f.Isolated { // another member has taken what this one was admitted for
+		ring(f.Bell)
+		return Acquired{}, nil
+	} else if last {
+		f.MaxRecords = 1
 	}
 	size := min(f.MaxRecords, settings.Window)*cmp.Or(w.recordBytes, firstRecordBytes) + readSlack
-	got, err := p.Fetch(partition.Fetch{Offset: offset, MaxBytes: int(min(int64(f.MaxBytes), size)), MinOne: f.MinOne, Committed: settings.Committed})
-	if errors.Is(err, partition.ErrOutOfRange) { // the log start has just risen, which rings the bell
-		return Acquired{}, nil
-	} else if err != nil || got.Data.Len() == 0 {
+	got, err := w.read(partition.Fetch{Offset: offset, MaxBytes: int(min(int64(f.MaxBytes), size)), MinOne: f.MinOne, Committed: settings.Committed})
+	if err != nil || got.Data.Len() == 0 {
 		return Acquired{}, err
 	}
 	w.recordBytes = int64(got.Data.Len())/max(got.Data.Next()-offset, 1) + 1
@@ -95,11 +101,21 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	return acquired, nil
 }
 
-// next returns the offset to read, if there is one, and has the waiters woken when the log changes.
-func (w *window) next(f Fetch, s share.Settings) (offset int64, ok bool, err error) {
+func (w *window) read(f partition.Fetch) (partition.Fetched, error) {
+	got, err := w.p.Fetch(f)
+	if errors.Is(err, partition.ErrOutOfRange) { // the log start has just risen, which rings the bell
+		return partition.Fetched{}, nil
+	}
+	return got, err
+}
+
+// next returns the offset to read, if there is one, and whether that is its last delivery. It has the
+// waiters woken when the log changes.
+func (w *window) next(f Fetch, s share.Settings) (offset int64, last, ok bool, err error) {
 	w.mu.Lock()
 	g, o, err := w.stateLocked()
 	if err == nil && g.Start != share.Unset {
+		f.Isolated = w.locks.LastIsNext(g, s)
 		a := w.locks.Acquire(g, s, f.Request, g.Start, w.p.Shares().Scarce(), f.Arrived)
 		offset, ok = a.Next()
 		w.p.Watch(&w.waiters, o, true)
@@ -108,7 +124,7 @@ func (w *window) next(f Fetch, s share.Settings) (offset int64, ok bool, err err
 	if err == nil && g.Start == share.Unset {
 		w.begin(s)
 	}
-	return offset, ok && !w.p.Mirror().Frozen() && offset < o.HighWatermark && (!s.Committed || offset < o.LastStable), err
+	return offset, f.Isolated, ok && !w.p.Mirror().Frozen() && offset < o.HighWatermark && (!s.Committed || offset < o.LastStable), err
 }
 
 // take locks the available records of a read at offset, and returns the ranges that have none to deliver.
@@ -117,7 +133,7 @@ func (w *window) take(f Fetch, s share.Settings, offset int64, got partition.Fet
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g, _, err := w.stateLocked()
-	if err != nil {
+	if err != nil || !w.claims.allow(w, member{f.Group, f.Member}, f.Isolated) {
 		return out, nil, err
 	}
 	a := w.locks.Acquire(g, s, f.Request, offset, w.p.Shares().Scarce(), time.Now())

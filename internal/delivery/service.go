@@ -6,7 +6,7 @@
 //
 // # Lock order
 //
-// window.reading, Service.mu, window.mu, the partition's locks, waiters.mu. Nothing is committed and no
+// window.reading, Service.mu, window.mu, claims.mu, the partition's locks, waiters.mu. Nothing is committed and no
 // caller's function is run under Service.mu or window.mu.
 package delivery
 
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	sweepInterval = 200 * time.Millisecond // the precision of lock expiry
+	sweepInterval = 200 * time.Millisecond // the precision of lock expiry and back-off
 	idleLife      = 30 * time.Second       // of a window without locks
 	searchTimeout = 30 * time.Second
 )
@@ -35,12 +35,15 @@ type Options struct {
 	// OnArchiving is called when records begin to wait for a dead-letter topic. It must not block.
 	OnArchiving func(*partition.Partition)
 	Now         func() time.Time // the wall clock, for share.auto.offset.reset
+	Self        int32
+	Peers       Peers // nil if there are none
 }
 
 // A Service serves all share groups on one node. Its errors are those of packages partition and share.
 type Service struct {
 	opts   Options
 	opened chan struct{} // signals a new window
+	claims *claims
 
 	mu      sync.RWMutex
 	windows map[string]map[*partition.Partition]*window // by group
@@ -48,18 +51,22 @@ type Service struct {
 
 // New returns a Service whose locks expire while Run runs.
 func New(opts Options) *Service {
-	return &Service{opts: opts, opened: make(chan struct{}, 1), windows: map[string]map[*partition.Partition]*window{}}
+	return &Service{
+		opts: opts, opened: make(chan struct{}, 1), windows: map[string]map[*partition.Partition]*window{},
+		claims: &claims{self: opts.Self, changed: make(chan struct{}, 1), own: map[member]*claim{}, peers: map[int32]peerClaims{}},
+	}
 }
 
-// Run expires locks and drops unused windows until ctx ends.
+// Run expires locks, exchanges claims and drops unused windows until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	var searches sync.WaitGroup
-	defer searches.Wait()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { s.exchangeClaims(ctx) })
 	for pace.Sleep(ctx, sweepInterval) == nil {
 		all := s.all()
 		for _, w := range all {
 			if w.search.CompareAndSwap(true, false) {
-				searches.Go(func() { w.beginByDuration(ctx) })
+				tasks.Go(func() { w.beginByDuration(ctx) })
 			}
 			if !w.expire() {
 				s.drop(w)
@@ -83,6 +90,28 @@ func (s *Service) all() (all []*window) {
 	return all
 }
 
+func (s *Service) windowsOf(group string) []*window {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Collect(maps.Values(s.windows[group]))
+}
+
+// Activity returns how many records of a partition a group's members hold, and how many wait for their back-off to end.
+func (s *Service) Activity(p *partition.Partition, group string) (inFlight, waiting int64) {
+	s.mu.RLock()
+	w := s.windows[group][p]
+	s.mu.RUnlock()
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.locks.Count()
+	}
+	if g, _, err := stateOf(p, group); err == nil && s.opts.Settings(group).Backoff > 0 {
+		return 0, g.Released() // the next fetch resumes their back-off
+	}
+	return 0, 0
+}
+
 // window returns a group's current window in a partition.
 func (s *Service) window(p *partition.Partition, group string) (*window, error) {
 	s.mu.RLock()
@@ -91,6 +120,7 @@ func (s *Service) window(p *partition.Partition, group string) (*window, error) 
 	if w != nil && w.use() {
 		return w, nil
 	}
+	settings := s.opts.Settings(group)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w = s.windows[group][p]; w != nil && w.use() {
@@ -105,7 +135,8 @@ func (s *Service) window(p *partition.Partition, group string) (*window, error) 
 	if s.windows[group] == nil {
 		s.windows[group] = map[*partition.Partition]*window{}
 	}
-	w = &window{opts: &s.opts, p: p, group: group, leaderEpoch: o.Epoch, stateEpoch: g.Epoch, usedAt: time.Now()}
+	w = &window{opts: &s.opts, claims: s.claims, p: p, group: group, leaderEpoch: o.Epoch, stateEpoch: g.Epoch, usedAt: time.Now()}
+	w.locks = share.Resume(g, settings, w.usedAt)
 	s.windows[group][p] = w
 	ring(s.opened)
 	return w, nil
@@ -142,15 +173,12 @@ func (s *Service) Acknowledge(p *partition.Partition, group, member string, acks
 }
 
 // Release ends all deliveries to a member on this node, and waits until their records are available again.
-func (s *Service) Release(group, member string) {
-	s.mu.RLock()
-	windows := slices.Collect(maps.Values(s.windows[group]))
-	s.mu.RUnlock()
+func (s *Service) Release(group, id string) {
 	var results []<-chan error
 	settings := s.opts.Settings(group)
-	for _, w := range windows {
+	for _, w := range s.windowsOf(group) {
 		w.mu.Lock()
-		changes := w.locks.Release(settings, member)
+		changes := w.locks.Release(settings, id)
 		w.mu.Unlock()
 		if len(changes) > 0 {
 			results = append(results, w.commit(changes))
@@ -158,6 +186,9 @@ func (s *Service) Release(group, member string) {
 	}
 	for _, result := range results {
 		<-result // a failure drops the locks too
+	}
+	if c := s.claims.of(member{group, id}); c != nil {
+		s.claims.remove(c)
 	}
 }
 

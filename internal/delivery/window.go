@@ -14,6 +14,7 @@ import (
 // A window has one group's locks in one partition.
 type window struct {
 	opts        *Options
+	claims      *claims
 	p           *partition.Partition
 	group       string
 	leaderEpoch int32
@@ -76,21 +77,25 @@ func (w *window) close() {
 	w.waiters.Ring()
 }
 
-// expire releases the records whose locks have run out, and reports whether the window is still needed.
+// expire releases the records whose locks or back-off have run out, and reports whether the window is still needed.
 func (w *window) expire() bool {
 	var changes share.Ranges
 	now, settings := time.Now(), w.opts.Settings(w.group)
 	w.mu.Lock()
-	w.idle = w.idle || w.locks.Len() == 0 && !w.beginning.Load() && now.Sub(w.usedAt) > idleLife
-	_, _, err := w.stateLocked()
+	g, _, err := w.stateLocked()
 	if err == nil {
-		changes = w.locks.Expire(settings, now)
+		w.idle = w.locks.Len() == 0 && !w.beginning.Load() && now.Sub(w.usedAt) > idleLife &&
+			(settings.Backoff == 0 || g.Released() == 0) // a new window would let them wait again
+		if changes = w.locks.Expire(settings, now); w.locks.EndWaits(g, settings, now) {
+			w.waiters.Ring()
+		}
 	}
+	needed := err == nil && !w.idle
 	w.mu.Unlock()
 	if len(changes) > 0 {
 		w.commit(changes)
 	}
-	return err == nil
+	return needed
 }
 
 func (w *window) acknowledge(member string, acks []share.Ack, now time.Time) (share.Ranges, error) {
@@ -106,10 +111,11 @@ func (w *window) acknowledge(member string, acks []share.Ack, now time.Time) (sh
 
 // commit stores ranges that the locks have returned. After a failure their records are delivered again.
 func (w *window) commit(changes share.Ranges) <-chan error {
-	result := make(chan error, 1)
+	result, settings := make(chan error, 1), w.opts.Settings(w.group)
 	w.update(share.Unset, changes, func(err error) {
 		w.mu.Lock()
 		w.locks.Unlock(changes)
+		w.locks.Delay(settings, changes, time.Now())
 		w.mu.Unlock()
 		result <- err
 		if slices.ContainsFunc(changes, func(r share.Range) bool { return r.Status.Archiving() }) {

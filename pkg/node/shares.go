@@ -4,20 +4,43 @@ import (
 	"context"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/delivery"
 	"github.com/raftsman/raftsman/internal/delivery/deadletter"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // openShares builds what delivers records to share groups, and writes their dead letters.
 func (n *Node) openShares() (err error) {
-	n.delivery = delivery.New(delivery.Options{Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now})
+	n.delivery = delivery.New(delivery.Options{
+		Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now,
+		Self: n.ID(), Peers: claimPeers{n.host.Net()},
+	})
+	n.host.Net().Handle(peers.KindShareClaims, n.delivery.HandleClaims)
 	n.deadLetters, err = deadletter.New(deadletter.Options{
 		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
 		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.clock.Now,
 	})
 	return err
+}
+
+// claimPeers implements delivery.Peers.
+type claimPeers struct{ net *raftnet.Net }
+
+func (p claimPeers) Up() (nodes []int32) {
+	for _, l := range p.net.Links() {
+		if !l.Impaired && p.net.Level() >= featurelevel.Queues {
+			nodes = append(nodes, l.Node)
+		}
+	}
+	return nodes
+}
+
+func (p claimPeers) Call(ctx context.Context, node int32, msg []byte) ([]byte, error) {
+	return p.net.Call(ctx, node, raftnet.Bulk, peers.KindShareClaims, msg)
 }
 
 func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config map[string]string) error {

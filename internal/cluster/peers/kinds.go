@@ -39,6 +39,7 @@ const (
 
 	KindShareQuestion = byte(replication.KindUser + 33) // one way: a coordinator's commands or queries for share groups' partitions
 	KindShareAnswer   = byte(replication.KindUser + 34) // one way: the answer to one
+	KindShareClaims   = byte(replication.KindUser + 55) // which members of share groups a node reserves for last deliveries
 	KindDeadLetters   = byte(replication.KindUser + 35) // a batch for a partition of a dead-letter topic
 	kindRevision      = byte(replication.KindUser + 36) // which revision of the metadata does the node have
 

@@ -18,6 +18,8 @@ const (
 	ShareOffsetReset       = "share.auto.offset.reset"
 	ShareIsolation         = "share.isolation.level"
 	ShareRenewal           = "share.renew.acknowledge.enable"
+	ShareBackoff           = "share.retry.backoff.ms" // Kafka has neither of these two
+	ShareBackoffMax        = "share.retry.backoff.max.ms"
 )
 
 // The configurations of dead letters (KIP-1191).
@@ -47,6 +49,8 @@ var shareDeliveryTable = []Def{
 	{Name: ShareWindow, Type: Int, Default: "2000", valid: atLeast(100), Doc: "How many offsets of a partition may be in flight."},
 	{Name: ShareLockDuration, Type: Int, Default: "30000", valid: atLeast(1000), Doc: "How long a member has to acknowledge a record."},
 	{Name: ShareRenewal, Type: Boolean, Default: "true", Doc: "Whether members may renew their locks."},
+	{Name: ShareBackoffMax, Type: Int, Default: "3600000", valid: atLeast(1), Doc: "The longest that a released record waits."},
+	{Name: ShareBackoff, Type: Int, Default: "0", valid: atLeast(0), Doc: "How long a released record waits. The time doubles with each delivery."},
 }
 
 // shareTable is what brokers have for share groups.
@@ -96,6 +100,8 @@ func (b Brokers) ShareSettings(set map[string]string) share.Settings {
 		Earliest:        value(ShareOffsetReset) == "earliest",
 		DeadLetterTopic: strings.TrimSpace(set[DeadLetterTopic]),
 		CopyRecords:     Bool(value(DeadLetterCopy)),
+		Backoff:         time.Duration(number(value(ShareBackoff))) * time.Millisecond,
+		MaxBackoff:      time.Duration(number(value(ShareBackoffMax))) * time.Millisecond,
 	}
 	s.ResetAge, s.ByDuration = resetAge(value(ShareOffsetReset))
 	return s
@@ -113,6 +119,14 @@ func (c Change) SetsShares() bool {
 	return slices.ContainsFunc(c.Ops, func(op Op) bool { return op.Kind != Delete && ForShares(op.Name) })
 }
 
+// ForBackoff reports whether a configuration of groups is one of those that need featurelevel.Queues.
+func ForBackoff(name string) bool { return name == ShareBackoff || name == ShareBackoffMax }
+
+// SetsBackoff reports whether a change of a group sets its back-off.
+func (c Change) SetsBackoff() bool {
+	return slices.ContainsFunc(c.Ops, func(op Op) bool { return op.Kind != Delete && ForBackoff(op.Name) })
+}
+
 // CheckShareDefaults refuses the brokers' configurations of share groups if they conflict.
 func (b Brokers) CheckShareDefaults() error {
 	sessions, _ := b.Broker("group.share.max.share.sessions")
@@ -126,6 +140,9 @@ func (b Brokers) CheckShareDefaults() error {
 func (b Brokers) checkShares(set map[string]string) error {
 	if err := b.checkBounds(set, ShareLockDuration, ShareDeliveryLimit, ShareWindow); err != nil {
 		return err
+	}
+	if first, most := b.Group(set, ShareBackoff).Value, b.Group(set, ShareBackoffMax).Value; number(first) > number(most) {
+		return invalid("%s (%s) must not exceed %s (%s): change both together", ShareBackoff, first, ShareBackoffMax, most)
 	}
 	return b.checkTiming(set, ShareSessionTimeout, ShareHeartbeatInterval)
 }

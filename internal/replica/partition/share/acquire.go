@@ -16,6 +16,8 @@ type Request struct {
 	RecordLimit bool  // MaxRecords is strict; otherwise a batch is acquired to its end
 	// Accompanied says that the response already has records, so a suspected poison record stays out.
 	Accompanied bool
+	// Isolated says that the member has no other records. It gets a last delivery, which no other request does, or nothing.
+	Isolated bool
 }
 
 // An Acquisition locks offsets for one Request, batch by batch.
@@ -44,7 +46,10 @@ func (l *Locks) Acquire(g *Group, s Settings, r Request, from int64, scarce bool
 	if n := len(g.Ranges); n > 0 {
 		base, known = min(base, g.Ranges[0].First), max(known, g.Ranges[n-1].End)
 	}
-	if a.window = base + s.Window; scarce {
+	if a.window = base + s.Window; s.Backoff > 0 {
+		a.window = g.sparseWindow(s.Window)
+	}
+	if scarce {
 		a.window = min(a.window, known)
 	}
 	if a.limit = a.window; !scarce && !r.RecordLimit {
@@ -69,6 +74,8 @@ func (a *Acquisition) room(r Range, limit int64) int64 {
 		n = min(n, a.request.MaxRecords-a.Records)
 	}
 	switch {
+	case a.settings.last(int(r.Deliveries)+1) != a.request.Isolated:
+		return 0
 	case a.Alone:
 		return min(n, a.quota)
 	case suspect == 0:
@@ -87,7 +94,7 @@ func (a *Acquisition) Offer(first, end int64, deliverable bool) (taken, more boo
 	}
 	for r := a.locks.free(a.group, a.next); r.First < first; r = a.locks.free(a.group, r.End) {
 		r.End, r.Status = min(r.End, first), Done
-		a.locks.add(lock{first: r.First, end: r.End, committing: true})
+		a.locks.add(lock{first: r.First, end: r.End, phase: committing})
 		a.Skipped = a.Skipped.add(r)
 	}
 	a.next = max(a.next, first)
@@ -110,7 +117,7 @@ func (a *Acquisition) Offer(first, end int64, deliverable bool) (taken, more boo
 }
 
 func (a *Acquisition) take(r Range) {
-	a.locks.add(lock{r.First, r.End, r.Deliveries, false, a.request.Member, a.deadline})
+	a.locks.add(lock{r.First, r.End, r.Deliveries, delivered, a.request.Member, a.deadline})
 	a.Records, a.quota, a.next = a.Records+r.End-r.First, a.quota-(r.End-r.First), r.End
 	if n, size := len(a.Acquired)-1, a.request.BatchSize; n >= 0 && size > 0 && !a.request.RecordLimit && a.Acquired[n].End-a.Acquired[n].First >= size {
 		a.Acquired = append(a.Acquired, r)

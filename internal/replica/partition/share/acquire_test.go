@@ -44,13 +44,16 @@ func TestAcquisitionLimits(t *testing.T) {
 	f(Ranges{n(100, 108, 2)}, many, false, n(100, 108, 3), n(108, 130, 1))
 	f(Ranges{n(100, 108, 3)}, many, false, n(100, 104, 4))
 	f(Ranges{n(100, 108, 4)}, many, false, n(100, 102, 5))
-	f(Ranges{n(100, 120, 5)}, many, false, n(100, 101, 6))
+	f(Ranges{n(100, 120, 5)}, Request{MaxRecords: 500, Isolated: true}, false, n(100, 101, 6))
+	f(Ranges{n(100, 120, 5)}, many, false)
+	f(Ranges{n(100, 120, 4)}, Request{MaxRecords: 500, Isolated: true}, false)
+	f(Ranges{n(100, 900, 4)}, many, false, n(100, 116, 5))
 	f(Ranges{n(102, 108, 3)}, many, false, n(100, 102, 1))
 	f(Ranges{n(100, 108, 3)}, Request{MaxRecords: 500, Accompanied: true}, false)
 }
 
 func TestRenewalCanBeForbidden(t *testing.T) {
-	l := Locks{[]lock{{first: 0, end: 2, member: "m"}}}
+	l := Locks{held: []lock{{first: 0, end: 2, member: "m"}}}
 	for kind, want := range map[int8]error{Renew: ErrNoRenewal, Accept: nil} {
 		if _, err := l.Acknowledge(new(Group), Settings{NoRenewal: true}, "m", []Ack{{0, 1, []int8{Accept, kind}}}, time.Time{}); !errors.Is(err, want) {
 			t.Errorf("type %d: got %v, want %v", kind, err, want)

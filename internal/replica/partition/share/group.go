@@ -93,7 +93,8 @@ func (g *Group) Lag(end int64) int64 {
 // With returns the group with a start of at least start, and with the ascending changes. An offset keeps
 // the higher of two statuses and delivery counts, so changes can be repeated.
 func (g *Group) With(start int64, changes Ranges) *Group {
-	next := &Group{Name: g.Name, Epoch: g.Epoch, Start: max(g.Start, start)}
+	next := new(*g)
+	next.Start, next.Ranges = max(g.Start, start), nil
 	for old, at := g.Ranges, int64(0); len(old)+len(changes) > 0; old, changes = old.after(at), changes.after(at) {
 		a, b := old.head(at), changes.head(at)
 		r := Range{at, min(a.End, b.End), max(a.Deliveries, b.Deliveries), max(a.Status, b.Status)}

@@ -3,7 +3,7 @@ package share
 import (
 	"errors"
 	"fmt"
-	"math"
+	"maps"
 	"slices"
 	"sort"
 	"time"
@@ -48,22 +48,38 @@ func ValidateAcks(acks []Ack) error {
 	return nil
 }
 
-// Locks are the offsets of one group that members hold, or whose new status is being committed. Whoever
-// gets ranges from a method commits them, and then calls Unlock, whatever the result.
+// Locks are the offsets of one group that members hold, whose new status is being committed, or that wait
+// for a back-off. Whoever gets ranges from a method commits them, and then calls Unlock and Delay, whatever the result.
 type Locks struct {
 	held []lock // ascending
+	// overdue has the members that have acknowledged nothing since a lock of theirs expired, with that time.
+	overdue map[string]time.Time
 }
 
 type lock struct {
 	first, end int64
 	deliveries int16 // including this one
-	committing bool  // it can neither expire nor be acknowledged
+	phase      phase
 	member     string
-	deadline   time.Time
+	at         time.Time // when it expires, or when its back-off began
 }
 
-// Len returns the number of locked ranges.
-func (l *Locks) Len() int { return len(l.held) }
+type phase uint8
+
+const (
+	delivered phase = iota
+	renewed
+	committing
+	waiting
+)
+
+// held reports whether a lock can expire or be acknowledged.
+func (p phase) held() bool { return p <= renewed }
+
+func (k *lock) heldBy(member string) bool { return k.phase.held() && k.member == member }
+
+// Len returns the number of locked ranges and overdue members.
+func (l *Locks) Len() int { return len(l.held) + len(l.overdue) }
 
 // index finds the first lock that ends above an offset.
 func (l *Locks) index(offset int64) int {
@@ -85,7 +101,7 @@ func (l *Locks) cut(offset int64) int {
 func (l *Locks) add(k lock) {
 	i := l.index(k.first)
 	if i > 0 {
-		if last := &l.held[i-1]; *last == (lock{last.first, k.first, k.deliveries, k.committing, k.member, k.deadline}) {
+		if last := &l.held[i-1]; *last == (lock{last.first, k.first, k.deliveries, k.phase, k.member, k.at}) {
 			last.end = k.end
 			return
 		}
@@ -111,6 +127,7 @@ func (l *Locks) Acknowledge(g *Group, s Settings, member string, acks []Ack, now
 	if err := ValidateAcks(acks); err != nil {
 		return nil, err
 	}
+	delete(l.overdue, member)
 	for _, a := range acks {
 		if s.NoRenewal && slices.Contains(a.Types, Renew) {
 			return nil, ErrNoRenewal
@@ -121,14 +138,14 @@ func (l *Locks) Acknowledge(g *Group, s Settings, member string, acks []Ack, now
 	}
 	for _, a := range acks {
 		for i := l.index(a.First); i < len(l.held) && l.held[i].first <= a.Last; i++ {
-			if l.held[i].committing || l.held[i].member != member {
+			if !l.held[i].heldBy(member) {
 				continue
 			}
 			i = l.cut(max(a.First, l.held[i].first))
 			kind, end := a.run(l.held[i].first, l.held[i].end)
 			l.cut(end)
 			if k := &l.held[i]; kind == Renew {
-				k.deadline = now.Add(s.LockDuration)
+				k.phase, k.at = renewed, now.Add(s.LockDuration)
 			} else {
 				changes = changes.add(k.settle(kind, s))
 			}
@@ -150,7 +167,7 @@ func (a Ack) run(first, limit int64) (kind int8, end int64) {
 
 func (l *Locks) holds(member string, first, last int64) bool {
 	for _, k := range l.held[l.index(first):] {
-		if first > last || k.first > first || k.committing || k.member != member {
+		if first > last || k.first > first || !k.heldBy(member) {
 			break
 		}
 		first = k.end
@@ -161,7 +178,7 @@ func (l *Locks) holds(member string, first, last int64) bool {
 // settle ends a delivery, and returns the range to commit.
 func (k *lock) settle(kind int8, s Settings) Range {
 	r := Range{k.first, k.end, k.deliveries, Done}
-	switch k.committing = true; kind {
+	switch k.phase = committing; kind {
 	case Release:
 		r.Status = s.released(k.deliveries)
 	case Reject:
@@ -172,17 +189,28 @@ func (k *lock) settle(kind int8, s Settings) Range {
 
 // Release ends all deliveries to a member. They count towards the limit.
 func (l *Locks) Release(s Settings, member string) Ranges {
+	delete(l.overdue, member)
 	return l.releaseWhere(s, func(k *lock) bool { return k.member == member })
 }
 
 // Expire ends the deliveries whose locks have run out.
 func (l *Locks) Expire(s Settings, now time.Time) Ranges {
-	return l.releaseWhere(s, func(k *lock) bool { return !now.Before(k.deadline) })
+	maps.DeleteFunc(l.overdue, func(_ string, since time.Time) bool { return now.Sub(since) >= overdueLocks*s.LockDuration })
+	return l.releaseWhere(s, func(k *lock) bool {
+		if now.Before(k.at) {
+			return false
+		}
+		if l.overdue == nil {
+			l.overdue = map[string]time.Time{}
+		}
+		l.overdue[k.member] = now
+		return true
+	})
 }
 
 func (l *Locks) releaseWhere(s Settings, due func(*lock) bool) (changes Ranges) {
 	for i := range l.held {
-		if k := &l.held[i]; !k.committing && due(k) {
+		if k := &l.held[i]; k.phase.held() && due(k) {
 			changes = changes.add(k.settle(Release, s))
 		}
 	}
@@ -191,18 +219,18 @@ func (l *Locks) releaseWhere(s Settings, due func(*lock) bool) (changes Ranges) 
 
 // free returns the first available offsets from the given one on that have no lock and equal delivery counts.
 func (l *Locks) free(g *Group, offset int64) Range {
-	for offset = max(offset, g.Start); ; {
-		r, next := g.Ranges.after(offset).head(offset), lock{first: math.MaxInt64}
-		if i := l.index(offset); i < len(l.held) {
-			next = l.held[i]
-		}
+	offset = max(offset, g.Start)
+	for ranges, locks := g.Ranges.after(offset), l.held[l.index(offset):]; ; {
 		switch {
-		case r.Status != Available:
-			offset = r.End
-		case next.first <= offset:
-			offset = next.end
+		case len(locks) > 0 && locks[0].first <= offset:
+			offset, locks = max(offset, locks[0].end), locks[1:]
+		case len(ranges) > 0 && (ranges[0].End <= offset || ranges[0].First <= offset && ranges[0].Status != Available):
+			offset, ranges = max(offset, ranges[0].End), ranges[1:]
 		default:
-			r.End = min(r.End, next.first)
+			r := ranges.head(offset)
+			if len(locks) > 0 {
+				r.End = min(r.End, locks[0].first)
+			}
 			return r
 		}
 	}

@@ -16,6 +16,9 @@ type Settings struct {
 
 	DeadLetterTopic string // empty: rejected and exhausted records are done at once
 	CopyRecords     bool   // dead letters have the records' keys and values
+
+	// A released record waits for Backoff, and twice as long after each further delivery, up to MaxBackoff.
+	Backoff, MaxBackoff time.Duration
 }
 
 // failed returns the status of a record that is not delivered again.
@@ -32,17 +35,4 @@ func (s Settings) released(deliveries int16) Status {
 		return s.failed(Exhausted)
 	}
 	return Available
-}
-
-// suspect returns how many offsets of r may be delivered together, or 0 for no limit. From half the
-// delivery limit on they shrink, down to one, so that a poison record does not exhaust its neighbours.
-func (s Settings) suspect(r Range) int64 {
-	switch threshold := max(2, (s.DeliveryLimit+1)/2); {
-	case r.Deliveries < threshold:
-		return 0
-	case r.Deliveries >= s.DeliveryLimit-1:
-		return 1
-	default:
-		return max((r.End-r.First)>>(r.Deliveries-threshold+1), 1)
-	}
 }

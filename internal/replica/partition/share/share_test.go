@@ -31,6 +31,7 @@ type model struct {
 	state    State
 	locks    Locks
 	cells    [300]cell
+	due      [300]time.Time // the end of each offset's back-off
 	logStart int64
 	now      time.Time
 	commits  []func(stored bool)
@@ -39,6 +40,16 @@ type model struct {
 func deliverable(offset int64) bool { return offset/5%7 != 6 && offset/5%4 != 2 }
 
 func (m *model) group() *Group { return m.state.Group("g") }
+
+// inWindow counts the offsets below end that take up room in the window.
+func (m *model) inWindow(end int64) (n int64) {
+	for _, c := range m.cells[min(m.group().Start, end):end] {
+		if m.settings.Backoff == 0 || c.deliveries == 0 || c.status.Archiving() {
+			n++
+		}
+	}
+	return n
+}
 
 func (m *model) fetch(r Request, scarce bool) Acquisition {
 	a := m.locks.Acquire(m.group(), m.settings, r, m.group().Start, scarce, m.now)
@@ -56,7 +67,8 @@ func (m *model) fetch(r Request, scarce bool) Acquisition {
 		for o := got.First; o < got.End; o++ {
 			c := &m.cells[o]
 			if *c != (cell{deliveries: got.Deliveries - 1}) || !deliverable(o) || o < m.logStart || a.Records > r.MaxRecords+slack ||
-				got.Deliveries == 1 && o >= m.group().Start+m.settings.Window+slack || got.Deliveries == m.settings.DeliveryLimit && (a.Records > 1 || r.Accompanied) {
+				got.Deliveries == 1 && m.inWindow(o) >= m.settings.Window+slack || m.now.Before(m.due[o]) ||
+				got.Deliveries == m.settings.DeliveryLimit && (a.Records > 1 || r.Accompanied || !r.Isolated) {
 				m.Fatalf("%+v acquired %v, and offset %d is %+v", r, a.Acquired, o, *c)
 			}
 			c.member, c.deadline = r.Member, m.now.Add(m.settings.LockDuration)
@@ -90,13 +102,14 @@ func (m *model) settle(changes Ranges, verdict func(int64, cell) (kind int8, ok 
 	m.commits = append(m.commits, func(stored bool) {
 		for o, after := range next {
 			if m.cells[o].committing = false; stored {
-				m.cells[o] = after
+				m.cells[o], m.due[o] = after, m.now.Add(min(m.settings.Backoff<<(after.deliveries-1), m.settings.MaxBackoff))
 			}
 		}
 		if stored {
 			m.apply(changes)
 		}
 		m.locks.Unlock(changes)
+		m.locks.Delay(m.settings, changes, m.now)
 	})
 }
 
@@ -126,6 +139,7 @@ func (m *model) acknowledge(member string, a Ack) {
 
 func (m *model) expire(after time.Duration) {
 	m.now = m.now.Add(after)
+	m.locks.EndWaits(m.group(), m.settings, m.now)
 	m.settle(m.locks.Expire(m.settings, m.now), func(_ int64, c cell) (int8, bool) { return Release, c.member != "" && !c.deadline.After(m.now) })
 }
 
@@ -142,7 +156,7 @@ func (m *model) step() {
 	member, r := fmt.Sprint(m.rnd.IntN(2)), m.rnd
 	switch n := r.IntN(40); {
 	case n < 7:
-		m.fetch(Request{member, 1 + r.Int64N(15), r.Int64N(9), r.IntN(2) == 0, r.IntN(4) == 0}, r.IntN(9) == 0)
+		m.fetch(Request{member, 1 + r.Int64N(15), r.Int64N(9), r.IntN(2) == 0, r.IntN(4) == 0, r.IntN(4) == 0}, r.IntN(9) == 0)
 	case n < 15:
 		first := min(max(m.group().Start-4+r.Int64N(20), 0), int64(len(m.cells)-4))
 		a := Ack{First: first, Last: first + r.Int64N(4)}
@@ -189,13 +203,14 @@ func TestDeliveryModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{T: t, rnd: rand.New(rand.NewPCG(seed, 0)), state: State{Groups: []*Group{{Name: "g"}}}}
 			m.settings = Settings{LockDuration: 2 * time.Second, DeliveryLimit: 3 + int16(seed%3), Window: 20, DeadLetterTopic: "d"[:seed%2]}
+			m.settings.Backoff, m.settings.MaxBackoff = time.Duration(seed/2%2)*time.Second, 3*time.Second
 			for range 1500 {
 				m.step()
 				m.compare()
 			}
 			for range 2 * len(m.cells) { // one good worker finishes, however scarce memory is
 				m.expire(time.Hour)
-				for _, r := range m.fetch(Request{Member: "last", MaxRecords: 10}, true).Acquired {
+				for _, r := range m.fetch(Request{Member: "last", MaxRecords: 10, Isolated: m.locks.LastIsNext(m.group(), m.settings)}, true).Acquired {
 					m.acknowledge("last", Ack{r.First, r.End - 1, []int8{Accept}})
 				}
 				for ; len(m.commits) > 0; m.commits = m.commits[1:] {

@@ -1,0 +1,177 @@
+package delivery
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+// A record's last delivery is alone in its member, so that a crash exhausts no other record. Members
+// fetch ahead, and from several nodes. So a node first claims the member: all nodes stop delivering to it,
+// and the claim is granted once it holds nothing. Of several claims, that of the lowest node id counts.
+
+// unusedClaimLife is how long a member has to fetch a last delivery that is ready for it.
+const unusedClaimLife = 2 * time.Second
+
+// A member is a worker of a share group.
+type member struct {
+	Group string `json:"group"`
+	ID    string `json:"id"`
+}
+
+// A claim reserves a member for the last deliveries of one window.
+type claim struct {
+	member
+	w     *window
+	made  time.Time
+	asked chan struct{} // closed when the peers have first replied
+
+	// Guarded by claims.mu.
+	granted bool // the member holds nothing at the peers
+	usedAt  time.Time
+}
+
+// peerClaims are the members that a peer has claimed.
+type peerClaims struct {
+	members map[member]bool
+	heard   time.Time
+}
+
+// claims are those of this node and of its peers.
+type claims struct {
+	self    int32
+	exist   atomic.Bool // keeps fetches off mu while there are none
+	changed chan struct{}
+
+	mu    sync.Mutex
+	own   map[member]*claim
+	peers map[int32]peerClaims
+}
+
+func (cs *claims) changedLocked() {
+	cs.exist.Store(len(cs.own)+len(cs.peers) > 0)
+	ring(cs.changed)
+}
+
+// of returns this node's claim on a member, or nil.
+func (cs *claims) of(m member) *claim {
+	if !cs.exist.Load() {
+		return nil
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.own[m]
+}
+
+func (cs *claims) add(c *claim) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.own[c.member] = c
+	cs.changedLocked()
+}
+
+func (cs *claims) remove(c *claim) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.own[c.member] == c {
+		delete(cs.own, c.member)
+		cs.changedLocked()
+	}
+}
+
+// allow reports whether a window may give a member a last delivery, or else other records. The result
+// holds while w.mu does, because whoever adds a claim looks at the window's locks afterwards.
+func (cs *claims) allow(w *window, m member, last bool) bool {
+	if !cs.exist.Load() {
+		return !last
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for node, p := range cs.peers {
+		if p.members[m] && (!last || node < cs.self) {
+			return false
+		}
+	}
+	if c := cs.own[m]; c != nil {
+		return last && c.w == w && c.granted
+	}
+	return !last
+}
+
+// abandoned notes whether a claim is in use, and reports whether it has not been for too long.
+func (cs *claims) abandoned(c *claim, used bool) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if used {
+		c.usedAt = time.Now()
+	}
+	return time.Since(c.usedAt) > unusedClaimLife
+}
+
+// admit makes or ends a claim as the delivery of an offset needs it, and reports whether the member may get that.
+func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, error) {
+	switch c := s.claims.of(m); {
+	case c == nil && last:
+		got, err := w.read(partition.Fetch{Offset: offset, MaxBytes: 1, MinOne: true})
+		if err != nil || got.Data.Len() == 0 { // a record that cannot be read must not stop the member
+			return false, err
+		}
+		got.Data.Release()
+		s.claim(w, m)
+	case c != nil && c.w == w:
+		s.review(c, false)
+	}
+	return s.claims.allow(w, m, last) && (!last || !s.busy(m)), nil
+}
+
+// claim waits for the peers' first replies, so that an idle member needs no second fetch.
+func (s *Service) claim(w *window, m member) {
+	now, alone := time.Now(), len(s.peers()) == 0
+	c := &claim{member: m, w: w, made: now, usedAt: now, asked: make(chan struct{}), granted: alone}
+	if s.claims.add(c); !alone {
+		select {
+		case <-c.asked:
+		case <-time.After(claimTimeout):
+		}
+	}
+}
+
+// review ends a claim, unless its member has a last delivery or is about to get one. waits says that
+// the member could not have fetched that yet.
+func (s *Service) review(c *claim, waits bool) {
+	w, settings := c.w, s.opts.Settings(c.Group)
+	w.mu.Lock()
+	g, _, err := w.stateLocked()
+	holds := w.locks.HoldsLast(settings, c.ID)
+	needed := err == nil && (holds || w.locks.LastIsNext(g, settings)) && !s.claims.abandoned(c, holds || waits)
+	if !needed {
+		s.claims.remove(c)
+	}
+	w.mu.Unlock()
+	if !needed {
+		s.wake(c.Group)
+	}
+}
+
+// busy reports whether a member may be working on records of this node.
+func (s *Service) busy(m member) bool {
+	settings := s.opts.Settings(m.Group)
+	for _, w := range s.windowsOf(m.Group) {
+		w.mu.Lock()
+		busy := w.locks.Busy(settings, m.ID)
+		w.mu.Unlock()
+		if busy {
+			return true
+		}
+	}
+	return false
+}
+
+// wake has a group's waiting fetches try again.
+func (s *Service) wake(group string) {
+	for _, w := range s.windowsOf(group) {
+		w.waiters.Ring()
+	}
+}

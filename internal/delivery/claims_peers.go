@@ -1,0 +1,164 @@
+package delivery
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A node sends all of its claims to all peers when they change, and repeats that while it has any. The
+// message is a JSON list of members, and the reply says for each whether it is busy at that peer.
+const (
+	minClaimPause = 5 * time.Millisecond // between messages; it doubles up to sweepInterval
+	claimTimeout  = time.Second
+	// claimLease is how long a silent peer's claims last, and how long a claim waits for such a peer.
+	claimLease = 3 * time.Second
+)
+
+// Peers carry a node's claims to the other nodes.
+type Peers interface {
+	// Up lists the nodes that can take claims now.
+	Up() []int32
+	// Call has a node's HandleClaims reply to a message.
+	Call(ctx context.Context, node int32, msg []byte) ([]byte, error)
+}
+
+func (s *Service) peers() []int32 {
+	if s.opts.Peers == nil {
+		return nil
+	}
+	return s.opts.Peers.Up()
+}
+
+// HandleClaims replaces a peer's claims by those in its message.
+func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
+	var members []member
+	if err := json.Unmarshal(msg, &members); err != nil {
+		return nil, fmt.Errorf("claims of node %d: %w", from, err)
+	}
+	next := peerClaims{map[member]bool{}, time.Now()}
+	for _, m := range members {
+		next.members[m] = true
+	}
+	for m := range s.claims.replace(from, next) {
+		if !next.members[m] {
+			s.wake(m.Group)
+		}
+	}
+	busy := make([]bool, len(members))
+	for i, m := range members {
+		busy[i] = s.busy(m)
+	}
+	return json.Marshal(busy)
+}
+
+func (cs *claims) replace(node int32, next peerClaims) (before map[member]bool) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if before, cs.peers[node] = cs.peers[node].members, next; len(next.members) == 0 {
+		delete(cs.peers, node)
+	}
+	if !maps.Equal(before, next.members) {
+		cs.changedLocked()
+	}
+	return before
+}
+
+// expire forgets the claims of silent peers, and returns their members.
+func (cs *claims) expire() (freed []member) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for node, p := range cs.peers {
+		if time.Since(p.heard) > claimLease {
+			freed = slices.AppendSeq(freed, maps.Keys(p.members))
+			delete(cs.peers, node)
+			cs.changedLocked()
+		}
+	}
+	return freed
+}
+
+func (cs *claims) listOwn() []*claim {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return slices.Collect(maps.Values(cs.own))
+}
+
+// settle stores the peers' verdict on a claim.
+func (cs *claims) settle(c *claim, granted bool) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c.granted = granted
+	select {
+	case <-c.asked:
+	default:
+		close(c.asked)
+	}
+}
+
+// exchangeClaims keeps the peers informed, and ends outdated claims, until ctx ends.
+func (s *Service) exchangeClaims(ctx context.Context) {
+	var repeat <-chan time.Time
+	for pause, announced := minClaimPause, false; ; pause = min(2*pause, sweepInterval) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.claims.changed:
+			pause = minClaimPause
+		case <-repeat:
+		}
+		for _, m := range s.claims.expire() {
+			s.wake(m.Group)
+		}
+		if own := s.claims.listOwn(); len(own) > 0 || announced {
+			announced = len(own) > 0
+			s.announce(ctx, own)
+		}
+		if repeat = nil; s.claims.exist.Load() {
+			repeat = time.After(pause)
+		}
+	}
+}
+
+func (s *Service) announce(ctx context.Context, own []*claim) {
+	replies := s.askPeers(ctx, own)
+	for i, c := range own {
+		s.claims.settle(c, !slices.ContainsFunc(replies, func(busy []bool) bool {
+			if len(busy) != len(own) {
+				return time.Since(c.made) < claimLease
+			}
+			return busy[i]
+		}))
+		ready := s.claims.allow(c.w, c.member, true) && !s.busy(c.member)
+		if s.review(c, !ready); ready {
+			c.w.waiters.Ring()
+		}
+	}
+}
+
+// askPeers returns each peer's reply, or nil in its place.
+func (s *Service) askPeers(ctx context.Context, own []*claim) [][]bool {
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	members := make([]member, len(own))
+	for i, c := range own {
+		members[i] = c.member
+	}
+	msg, _ := json.Marshal(members) // it has only strings
+	nodes := s.peers()
+	replies := make([][]bool, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() {
+			if reply, err := s.opts.Peers.Call(ctx, node, msg); err != nil || json.Unmarshal(reply, &replies[i]) != nil {
+				replies[i] = nil
+			}
+		})
+	}
+	calls.Wait()
+	return replies
+}

@@ -1,0 +1,144 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
+)
+
+// link leads from one rig to another.
+type link struct {
+	from, to *Service
+	cut      *atomic.Bool
+}
+
+func (l link) Up() []int32 { return []int32{l.to.claims.self} }
+
+func (l link) Call(_ context.Context, _ int32, msg []byte) ([]byte, error) {
+	if l.cut.Load() {
+		return nil, errors.New("the link is cut")
+	}
+	return l.to.HandleClaims(l.from.claims.self, msg)
+}
+
+// newPair returns nodes 1 and 2, with three records each. The given numbers of them have one delivery left.
+func newPair(t *testing.T, suspects ...int64) (a, b *rig, cut *atomic.Bool) {
+	t.Parallel()
+	rigs, cut := []*rig{newRig(t, nil), newRig(t, nil)}, new(atomic.Bool)
+	for i, r := range rigs {
+		r.service.claims.self, r.service.opts.Peers = int32(i+1), link{r.service, rigs[1-i].service, cut}
+		if r.write(partition.Write{Batch: batchOf(3, 1)}); suspects[i] > 0 {
+			w, err := r.service.window(r.p, "g")
+			r.must(err)
+			r.must(<-w.commit(share.Ranges{{End: suspects[i], Deliveries: r.settings.DeliveryLimit - 1}}))
+		}
+		go r.service.Run(t.Context())
+	}
+	return rigs[0], rigs[1], cut
+}
+
+// waitFor fetches whenever the bell rings, until it gets records.
+func (r *rig) waitFor(first, end int64) {
+	r.Helper()
+	got := r.fetch()
+	for ; got.Records == 0; got = r.fetch() {
+		r.await(r.bell)
+	}
+	if got.Ranges[0].First != first || got.Records != end-first {
+		r.Fatalf("acquired %v, want the offsets from %d up to %d", got.Ranges, first, end)
+	}
+}
+
+func TestLastDeliveryIsAloneInItsMember(t *testing.T) {
+	a, b, _ := newPair(t, 0, 2)
+	a.expect(0, 1, 2)
+	b.expect()
+	a.write(partition.Write{Batch: batchOf(1, 1)})
+	for offset := range int64(3) {
+		b.expect()
+		a.must(a.acknowledge(offset, share.Accept))
+	}
+	for offset := range int64(2) {
+		b.waitFor(offset, offset+1)
+		a.expect()
+		b.expect()
+		b.must(b.acknowledge(offset, share.Accept))
+	}
+	b.expect(2)
+	a.waitFor(3, 4)
+	testwait.True(t, "the claims to end", func() bool { return !a.service.claims.exist.Load() && !b.service.claims.exist.Load() })
+}
+
+func TestLowerNodeTakesAMemberOver(t *testing.T) {
+	a, b, _ := newPair(t, 1, 2)
+	b.waitFor(0, 1)
+	a.expect()
+	b.must(b.acknowledge(0, share.Accept))
+	b.expect()
+	a.waitFor(0, 1)
+	a.must(a.acknowledge(0, share.Accept))
+	a.expect()
+	b.waitFor(1, 2)
+	b.service.Release("g", "m")
+	a.waitFor(1, 3)
+}
+
+func TestUnusedClaimEnds(t *testing.T) {
+	a, b, _ := newPair(t, 2, 0)
+	a.waitFor(0, 1)
+	b.expect()
+	a.must(a.acknowledge(0, share.Accept))
+	b.waitFor(0, 3) // the member no longer fetches from a
+}
+
+func TestClaimsOfASilentPeerEnd(t *testing.T) {
+	a, b, cut := newPair(t, 1, 0)
+	a.waitFor(0, 1)
+	b.expect()
+	cut.Store(true)
+	b.waitFor(0, 3)
+}
+
+func TestClaimOutwaitsASilentPeer(t *testing.T) {
+	a, _, cut := newPair(t, 1, 0)
+	cut.Store(true)
+	a.expect()
+	a.waitFor(0, 1)
+}
+
+func TestReleasedRecordWaits(t *testing.T) {
+	r := newRig(t, nil)
+	r.settings.Window, r.settings.Backoff, r.settings.MaxBackoff = 1, time.Hour, time.Hour
+	activity := func(s *Service, held, delayed int64) {
+		t.Helper()
+		if inFlight, waiting := s.Activity(r.p, "g"); inFlight != held || waiting != delayed {
+			t.Errorf("%d in flight and %d waiting, want %d and %d", inFlight, waiting, held, delayed)
+		}
+	}
+	for offset, kind := range []int8{share.Release, share.Accept, share.Release} {
+		r.write(partition.Write{Batch: batchOf(1, 1)})
+		r.expect(int64(offset))
+		activity(r.service, 1, int64(min(offset, 1)))
+		r.must(r.acknowledge(int64(offset), kind))
+	}
+	r.service = New(r.service.opts) // as after an election
+	activity(r.service, 0, 2)
+	r.expect()
+
+	r.settings.Backoff = time.Nanosecond
+	w := r.service.all()[0]
+	w.usedAt = time.Time{}
+	for range 2 {
+		if !w.expire() {
+			t.Fatal("the window that knows of the finished waits is given up")
+		}
+	}
+	r.await(r.bell)
+	r.expect(0, 2)
+}

@@ -1,0 +1,32 @@
+package share
+
+import (
+	"testing"
+	"time"
+)
+
+func TestBusyMembers(t *testing.T) {
+	s, now := Settings{LockDuration: time.Second, DeliveryLimit: 5}, time.Time{}
+	f := func(delivery int16, want bool, events ...func(*Locks)) {
+		t.Helper()
+		l := &Locks{held: []lock{{end: 1, deliveries: delivery, member: "m", at: now}}}
+		for _, event := range events {
+			event(l)
+		}
+		if l.Busy(s, "m") != want || l.Busy(s, "other") {
+			t.Errorf("want busy %v with %+v", want, l)
+		}
+	}
+	ack := func(kind int8) func(*Locks) {
+		return func(l *Locks) { _, _ = l.Acknowledge(new(Group), s, "m", []Ack{{0, 0, []int8{kind}}}, now) }
+	}
+	expire := func(after time.Duration) func(*Locks) { return func(l *Locks) { l.Expire(s, now.Add(after)) } }
+	f(1, true)
+	f(1, false, ack(Accept))
+	f(4, false, ack(Renew))
+	f(5, true, ack(Renew))
+	f(1, true, expire(0), expire(3*time.Second))
+	f(1, false, expire(0), expire(4*time.Second))
+	f(1, false, expire(0), ack(Accept))
+	f(1, false, expire(0), func(l *Locks) { l.Release(s, "m") })
+}
