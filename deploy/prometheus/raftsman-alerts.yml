@@ -297,6 +297,15 @@ groups:
           summary: 'A share group in {{ $labels.job }} cannot write its dead letters'
           description: 'The group stalls until they are written. raftsman cluster health gives the cause.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmandeadlettersblocked
+      - alert: RaftsmanJobsLost
+        # The time of a loss is replicated. Unlike the increase of a count, it needs no earlier sample and survives a failover.
+        expr: 'time() - (max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_timestamp_seconds{group!="console-share-consumer"}[1h])) > 0) < 3600'
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Share group {{ $labels.group }} has lost jobs of {{ $labels.topic }}: they were {{ $labels.cause }}'
+          description: 'Dropped jobs failed without a dead-letter topic. Removed jobs were deleted before they were done. raftsman group describe counts both.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanjobslost
   - name: raftsman-tiered-storage
     rules:
       - alert: RaftsmanTieredStorageFailing

@@ -744,6 +744,34 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanDeadLettersBlocked",job="raftsman"}'
             value: 1
+  # A loss fires with its first sample. A change of coordinator neither ends the alert nor repeats it.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_group_lost_timestamp_seconds{job="raftsman",instance="n1:8080",group="q",topic="t",cause="dropped"}'
+        values: '_ 50x3 stale'
+      - series: 'raftsman_group_lost_timestamp_seconds{job="raftsman",instance="n1:8080",group="q",topic="t",cause="removed"}'
+        values: '_ 0x3 stale'
+      - series: 'raftsman_group_lost_timestamp_seconds{job="raftsman",instance="n2:8080",group="q",topic="t",cause="dropped"}'
+        values: '_x8 50x55 stale'
+      - series: 'raftsman_group_lost_timestamp_seconds{job="raftsman",instance="n3:8080",group="q",topic="t",cause="dropped"}'
+        values: '_x65 0 50x3'
+    promql_expr_test:
+      - eval_time: 1m
+        expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanJobsLost",cause="dropped"}'
+            value: 1
+      - eval_time: 7m
+        expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanJobsLost",cause="dropped"}'
+            value: 1
+      - eval_time: 62m
+        expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 67m
+        expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        exp_samples: []
   # What people read.
   - interval: 1m
     input_series:

@@ -14,6 +14,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -62,6 +64,8 @@ type ManagerOptions struct {
 	ConfigOf func(*cluster.View) group.Config
 	// CreateTopic creates the offsets topic, unless it exists.
 	CreateTopic func(context.Context) error
+	// ShareReport describes a share group in a partition that this node leads.
+	ShareReport func(*partition.Partition, *share.Group) *share.Report
 }
 
 // NewManager handles the peers' messages. It is called before the host starts.

@@ -39,6 +39,7 @@ type shareItem struct {
 	Op      share.Op    `json:"op,omitempty"` // 0 is a query
 	Epoch   share.Epoch `json:"epoch,omitzero"`
 	Start   int64       `json:"start,omitempty"`
+	Report  bool        `json:"report,omitempty"`
 
 	of *group.SharePartition
 }
@@ -78,7 +79,7 @@ func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
 	defer cancel()
 	left := make([]shareItem, len(job.Partitions))
 	for i, p := range job.Partitions {
-		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, &job.Partitions[i]}
+		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, &job.Partitions[i]}
 		left[i].of.Result = shareResult(ErrNoAnswer)
 	}
 	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
@@ -138,7 +139,7 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 			change := share.Change{Op: item.Op, Group: q.Group, Epoch: item.Epoch, Start: item.Start}
 			commitShare(p.Shares(), change, func(err error) { results <- result{i, shareResult(err)} })
 		default:
-			queries[p.Group()] = append(queries[p.Group()], func() { results <- result{i, queryShare(p.Shares(), q, began)} })
+			queries[p.Group()] = append(queries[p.Group()], func() { results <- result{i, s.query(p, q, item.Report, began)} })
 		}
 	}
 	for _, list := range queries {
@@ -169,8 +170,9 @@ func commitShare(shares partition.Shares, c share.Change, done func(error)) {
 	shares.Commit(0, c, done)
 }
 
-// queryShare always confirms the leadership before it reports that a group has no state.
-func queryShare(shares partition.Shares, q shareQuestion, began time.Time) group.ShareResult {
+// query always confirms the leadership before it reports that a group has no state.
+func (s *shareLeaders) query(p *partition.Partition, q shareQuestion, report bool, began time.Time) group.ShareResult {
+	shares := p.Shares()
 	state, o, leading := shares.State()
 	g := state.Group(q.Group)
 	switch {
@@ -179,7 +181,11 @@ func queryShare(shares partition.Shares, q shareQuestion, began time.Time) group
 	case g == nil:
 		return group.ShareResult{}
 	}
-	return group.ShareResult{Found: true, Archiving: len(g.Archiving()) > 0, Start: g.Start, Lag: g.Lag(o.HighWatermark), LeaderEpoch: o.Epoch}
+	r := group.ShareResult{Found: true, Archiving: len(g.Archiving()) > 0, Start: g.Start, Lag: g.Lag(o.HighWatermark), LeaderEpoch: o.Epoch}
+	if report {
+		r.Report = s.g.ShareReport(p, g)
+	}
+	return r
 }
 
 func shareResult(err error) group.ShareResult {

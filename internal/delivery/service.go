@@ -194,10 +194,16 @@ func (s *Service) Release(group, id string) {
 
 // Archived commits archiving ranges of g as done, once the dead-letter topic has their records.
 func (s *Service) Archived(p *partition.Partition, g *share.Group, ranges []share.Range) error {
-	c := share.Change{Op: share.Update, Group: g.Name, Epoch: g.Epoch, Start: share.Unset}
-	for _, r := range ranges {
-		c.Ranges = append(c.Ranges, share.Range{First: r.First, End: r.End, Status: share.Done})
-	}
+	return s.finish(p, g, share.Change{Ranges: ranges, Drop: true}.Uncounted())
+}
+
+// Discard commits archiving ranges of g as done without their dead letters, and counts them as lost.
+func (s *Service) Discard(p *partition.Partition, g *share.Group, ranges []share.Range) error {
+	return s.finish(p, g, share.Change{Ranges: ranges, Drop: true})
+}
+
+func (s *Service) finish(p *partition.Partition, g *share.Group, c share.Change) error {
+	c.Op, c.Group, c.Epoch, c.Start = share.Update, g.Name, g.Epoch, share.Unset
 	result := make(chan error, 1)
 	p.Shares().Commit(0, c, func(err error) { result <- err })
 	err := <-result

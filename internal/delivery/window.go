@@ -112,13 +112,15 @@ func (w *window) acknowledge(member string, acks []share.Ack, now time.Time) (sh
 // commit stores ranges that the locks have returned. After a failure their records are delivered again.
 func (w *window) commit(changes share.Ranges) <-chan error {
 	result, settings := make(chan error, 1), w.opts.Settings(w.group)
-	w.update(share.Unset, changes, func(err error) {
+	failed := slices.ContainsFunc(changes, func(r share.Range) bool { return r.Status.Archiving() })
+	drop := failed && settings.DeadLetterTopic == ""
+	w.update(share.Change{Start: share.Unset, Ranges: changes, Drop: drop}, func(err error) {
 		w.mu.Lock()
 		w.locks.Unlock(changes)
 		w.locks.Delay(settings, changes, time.Now())
 		w.mu.Unlock()
 		result <- err
-		if slices.ContainsFunc(changes, func(r share.Range) bool { return r.Status.Archiving() }) {
+		if failed && !drop {
 			w.opts.OnArchiving(w.p)
 		}
 	})
@@ -126,8 +128,9 @@ func (w *window) commit(changes share.Ranges) <-chan error {
 }
 
 // update commits a change. Only a success wakes the fetches, which would otherwise repeat it at once.
-func (w *window) update(start int64, changes share.Ranges, done func(error)) {
-	w.p.Shares().Commit(w.leaderEpoch, share.Change{Op: share.Update, Group: w.group, Epoch: w.stateEpoch, Start: start, Ranges: changes}, func(err error) {
+func (w *window) update(c share.Change, done func(error)) {
+	c.Op, c.Group, c.Epoch = share.Update, w.group, w.stateEpoch
+	w.p.Shares().Commit(w.leaderEpoch, c, func(err error) {
 		if done(err); err == nil {
 			w.waiters.Ring()
 		}
@@ -152,7 +155,7 @@ func (w *window) begin(s share.Settings) {
 }
 
 func (w *window) beginAt(offset int64) {
-	w.update(offset, nil, func(error) { w.beginning.Store(false) })
+	w.update(share.Change{Start: offset}, func(error) { w.beginning.Store(false) })
 }
 
 func (w *window) beginByDuration(ctx context.Context) {

@@ -129,3 +129,14 @@ func TestFailedSearchForTheStartIsRepeated(t *testing.T) {
 	testwait.True(t, "the group's start", func() bool { return !r.service.all()[0].beginning.Load() })
 	r.expect(0)
 }
+
+// Earlier releases cannot apply the entry that counts.
+func TestDropsAreUncountedAtLevel6(t *testing.T) {
+	r := newRig(t, nil)
+	r.write(partition.Write{Batch: batchOf(1, 1)})
+	r.expect(0)
+	r.must(r.acknowledge(0, share.Reject))
+	if g, _, _ := stateOf(r.p, "g"); g.Start != 1 || len(g.Ranges) > 0 || g.Lost != (share.Losses{}) {
+		t.Error(g)
+	}
+}

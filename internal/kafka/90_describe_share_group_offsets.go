@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // DescribeShareGroupOffsets (key 90), versions 0-1 (KIP-932)
@@ -17,6 +18,7 @@ import (
 // No topics (null) means all that the group has and the caller may describe. An unknown group, topic or
 // partition has offset -1 and no error. So has a partition that refuses the group, with the reason as its
 // message. The offsets come from the partitions' leaders, and are not older than the request.
+// A tagged field asks for more: see clientutil.AddShareReports.
 
 func (s *Server) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	whole := make(once[string])
@@ -28,7 +30,7 @@ func (s *Server) describeShareGroupOffsets(_ context.Context, x *exchange, req *
 	})
 	for i, g := range groups {
 		c := s.newShareOffsetsCall(x, req, g.GroupID)
-		c.req.All = g.Topics == nil
+		c.req.All, c.req.Report = g.Topics == nil, clientutil.WantsShareReports(&g)
 		for _, t := range g.Topics {
 			add := c.topic(t.Topic)
 			for _, index := range t.Partitions {
@@ -66,6 +68,7 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: index, StartOffset: -1, Lag: -1}
 		if r := c.results[topicPartition{t.Topic, index}]; r.Found {
 			p.StartOffset, p.Lag, p.LeaderEpoch = r.Start, r.Lag, r.LeaderEpoch
+			clientutil.SetShareReport(&p, r.Report)
 		} else if r.Code != kerr.UnknownTopicOrPartition.Code {
 			p.ErrorCode, p.ErrorMessage = r.Code, shareResultMessage(r)
 		}

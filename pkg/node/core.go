@@ -241,6 +241,7 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
 		Logger: n.log, Now: n.clock.Now, Budget: n.budgets.groups,
 		ConfigOf:    n.groupConfig,
+		ShareReport: n.shareReport,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
 	}); err != nil {
 		return err
@@ -272,6 +273,7 @@ func (n *Node) openServices() (err error) {
 	})
 	n.lag = lag.New(lag.Options{
 		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.clock.Now,
+		Activity: n.delivery.Activity,
 	})
 	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)), n.registerTiering())
 }

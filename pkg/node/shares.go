@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // openShares builds what delivers records to share groups, and writes their dead letters.
@@ -50,3 +51,7 @@ func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config ma
 }
 
 func (n *Node) shareProblems() *health.Shares { return n.deadLetters.Condition() }
+
+func (n *Node) shareReport(p *partition.Partition, g *share.Group) *share.Report {
+	return n.lag.ShareReport(p, g)
+}

@@ -1,4 +1,4 @@
-// Package lag exports the lag of the groups that a node coordinates. It asks the partitions'
+// Package lag exports the lag and the losses of the groups that a node coordinates. It asks the partitions'
 // leaders in the background, so a scrape does not wait for other nodes.
 package lag
 
@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 const (
@@ -43,6 +44,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Groups   *coordinator.Manager
 	Now      func() time.Time
+	Activity func(p *partition.Partition, group string) (inFlight, waiting int64) // of a share group
 }
 
 // Monitor measures the lag. It is a prometheus.Collector.
@@ -71,12 +73,13 @@ func (m *Monitor) Run(ctx context.Context) {
 	var cached map[subject]answer
 	for pause := minPause; pace.Sleep(ctx, pause) == nil; {
 		began := time.Now()
-		r := round{Monitor: m, report: new(report), cached: cached, timestamps: map[subject]answer{}, failed: map[int32]bool{}}
+		r := round{Monitor: m, report: &report{lost: losses{}}, cached: cached, timestamps: map[subject]answer{}, failed: map[int32]bool{}}
 		for _, c := range m.opts.Groups.All() {
 			waiting, cancel := context.WithTimeout(ctx, timeout)
 			r.measure(ctx, c.Positions(waiting))
 			cancel()
 		}
+		r.report.restLost = r.report.lost.limit(max(m.opts.MaxSeries, 0))
 		m.last.Store(r.report)
 		cached, pause = r.timestamps, min(max(pauseFactor*time.Since(began), minPause), maxPause)
 	}
@@ -110,8 +113,14 @@ func (r *round) measure(ctx context.Context, all []group.Position) {
 	for leader, queries := range byLeader {
 		for chunk := range slices.Chunk(queries, maxQueries) {
 			answers, now := r.ask(ctx, leader, chunk), r.opts.Now()
+			if len(answers) != len(chunk) {
+				answers = make([]*answer, len(chunk))
+			}
 			for i, q := range chunk {
-				if i >= len(answers) || answers[i] == nil {
+				if q.of.Share {
+					r.report.lost.add(labels{groupLabel(q.of.Group), q.of.Topic}, answers[i])
+				}
+				if answers[i] == nil {
 					r.report.unknown++
 					continue
 				}

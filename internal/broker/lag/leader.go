@@ -51,6 +51,8 @@ type answer struct {
 	Records   int64 `json:"records"`
 	Timestamp int64 `json:"timestamp,omitempty"` // of the next record, in ms; 0 if there is none
 	Estimated bool  `json:"estimated,omitempty"` // the record is in tiered storage, and may be older
+
+	Lost share.Losses `json:"lost,omitzero"`
 }
 
 func (m *Monitor) handleQueries(from int32, msg []byte) ([]byte, error) {
@@ -76,7 +78,9 @@ func (m *Monitor) answer(queries []query) []*answer {
 			if from, a.Records = o.HighWatermark, 0; g != nil && g.Start != share.Unset {
 				from, a.Records = min(g.Start, from), g.Lag(from)
 			}
-			a.Start = from
+			if a.Start = from; g != nil {
+				a.Lost = g.Lost
+			}
 		}
 		var err error
 		if leading && (q.Timestamp == 0 || from != q.Offset) {

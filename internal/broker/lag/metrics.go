@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 var (
@@ -51,6 +53,9 @@ type report struct {
 	own     []series
 	rest    series // of those beyond the limit
 	unknown int
+
+	lost     losses
+	restLost share.Losses
 }
 
 // add keeps the series that alerts need most: the active ones, and among them those that lag longest.
@@ -94,4 +99,8 @@ func (m *Monitor) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(activeDesc, prometheus.GaugeValue, number(s.active), s.group, s.topic)
 	}
 	ch <- prometheus.MustNewConstMetric(unknownDesc, prometheus.GaugeValue, float64(r.unknown))
+	topicLosses{Losses: r.restLost}.collect(ch, rest.labels)
+	for of, l := range r.lost {
+		l.collect(ch, of)
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -26,6 +27,8 @@ type groupDescription struct {
 	Protocol string                `json:"protocol"`
 	Members  []clientutil.Member   `json:"members"`
 	Offsets  []clientutil.Position `json:"offsets"`
+
+	Queue *clientutil.QueueTotals `json:"queue,omitempty"` // of a share group
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -41,8 +44,8 @@ func newGroupDescribe() *cobra.Command {
   raftsman group describe orders-billing -o json`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
-				d, err := describeGroup(ctx, adm, args[0])
+			return view.Run(cmd, kafka.LookWith(cmd, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (output.Frame, error) {
+				d, err := describeGroup(ctx, adm, client, args[0])
 				return output.Frame{Value: d, Table: d.table}, err
 			}), nil)
 		},
@@ -53,7 +56,7 @@ func newGroupDescribe() *cobra.Command {
 	return cmd
 }
 
-func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDescription, error) {
+func describeGroup(ctx context.Context, adm *kadm.Client, client *kgo.Client, name string) (*groupDescription, error) {
 	g, err := knownGroup(ctx, adm, name)
 	if err != nil {
 		return nil, err
@@ -67,6 +70,10 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
 	d.Offsets = offsets.Positions(d.Members)
+	reporting, stop := dial.WithTimeout(ctx, offsetsTimeout)
+	defer stop()
+	clientutil.AddShareReports(reporting, client, name, d.Offsets)
+	d.Queue = clientutil.SumShareReports(d.Offsets)
 	ctx, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	d.Offsets = clientutil.AddLags(ctx, adm, d.Offsets)[0]
@@ -83,6 +90,9 @@ func (d *groupDescription) table(w io.Writer) {
 		output.Cells(w, "type", d.ProtocolType)
 	}
 	output.Cells(w, "coordinator", d.Coordinator)
+	if d.GroupType == clientutil.Share {
+		d.queueLines(w)
+	}
 	fmt.Fprintln(w)
 	d.memberTable(w)
 	fmt.Fprintln(w)

@@ -33,6 +33,7 @@ type SharePartition struct {
 	Op      share.Op // 0 is a query
 	Epoch   share.Epoch
 	Start   int64
+	Report  bool // a query also asks for a share.Report
 	Result  ShareResult
 }
 
@@ -48,6 +49,8 @@ type ShareResult struct {
 	Start       int64 `json:"start,omitempty"`
 	Lag         int64 `json:"lag,omitempty"`
 	LeaderEpoch int32 `json:"leader_epoch,omitempty"`
+
+	Report *share.Report `json:"report,omitempty"` // if the query has asked for it
 }
 
 // Refused reports whether a command is known to have had no effect, for a lasting reason.

@@ -18,6 +18,7 @@ type ShareOffsets struct {
 	// Partitions are distinct, and have their topics' names and ids. A deletion has one for each topic.
 	Partitions []SharePartition
 	All        bool // describes all of the group's partitions instead
+	Report     bool // the description has the leaders' reports
 }
 
 // ShareOffsetsResponse is the outcome of ShareOffsets. It leaves out the partitions of a description
@@ -111,6 +112,9 @@ func (s *shareGroup) describeOffsets(c *shareCall, req ShareOffsets) {
 	partitions := slices.DeleteFunc(req.Partitions, func(p SharePartition) bool { return s.ledger.slot(p).status == absent })
 	if req.All {
 		partitions = s.ledger.list(initializing, initialized)
+	}
+	for i := range partitions {
+		partitions[i].Report = req.Report
 	}
 	s.ledger.query(partitions, true, func() {
 		for i, p := range partitions {

@@ -143,7 +143,7 @@ func (w *Writer) discard(ctx context.Context, o origin, g *share.Group, ranges [
 	if err != nil {
 		return problem{"its dead-letter topic is unknown: " + err.Error(), "check etcd and the key " + cluster.GroupConfigKey(o.group)}
 	}
-	if err := w.opts.Delivery.Archived(o.p, g, ranges); err != nil {
+	if err := w.opts.Delivery.Discard(o.p, g, ranges); err != nil {
 		return err
 	}
 	w.metrics.discarded.Add(float64(count(ranges)))

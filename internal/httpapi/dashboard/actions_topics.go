@@ -77,7 +77,7 @@ type Setting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 	Unit  string `json:"with_unit,omitempty"`
-	Own   bool   `json:"own"` // set for this topic
+	Own   bool   `json:"own"` // set for this topic or group
 	Doc   string `json:"doc"`
 }
 

@@ -147,6 +147,11 @@ type GroupDetails struct {
 	Coordinator  int32                 `json:"coordinator"`
 	Members      []clientutil.Member   `json:"members"`
 	Offsets      []clientutil.Position `json:"offsets"`
+
+	// Of a share group. Queue adds up the offsets that the viewer sees.
+	Queue      *clientutil.QueueTotals `json:"queue,omitempty"`
+	Settings   []Setting               `json:"settings,omitempty"`
+	NoSettings string                  `json:"no_settings,omitempty"` // why there are none
 }
 
 func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
@@ -161,6 +166,9 @@ func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
 	g, ok := all[name]
 	if !ok {
 		return nil, unknownError{fmt.Errorf("group %q does not exist", name)}
+	}
+	if g.GroupType == clientutil.Share {
+		k.describeQueue(ctx, g)
 	}
 	g.At = k.now().UnixMilli()
 	return g, nil

@@ -92,6 +92,13 @@ func (d *Dashboard) routes() *http.ServeMux {
 		if err != nil {
 			return "", nil, err
 		}
+		if group := r.URL.Query().Get("dead_letters_of"); len(group) > maxName {
+			return "", nil, errors.New("dead_letters_of: it is too long for a group")
+		} else if group != "" {
+			return fmt.Sprintf("letters %d %q %s", count, group, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
+				return k.deadLetters(ctx, topic, group, count, d.opts.Schemas)
+			}, nil
+		}
 		level, err := isolation(r)
 		if err != nil {
 			return "", nil, err

@@ -162,6 +162,10 @@ func (v *viewer) reduce(answer any) any {
 				m.Assigned, m.Target = visibleTopics(v, m.Assigned), visibleTopics(v, m.Target)
 			}
 		}
+		details.Queue = clientutil.SumShareReports(details.Offsets)
+		if a.GroupType == clientutil.Share && !v.sees(auth.DescribeConfigs, auth.Group(a.Name)) {
+			details.Settings, details.NoSettings = nil, "You need the permission DescribeConfigs on the group to see its settings."
+		}
 		return &details
 	}
 	return answer

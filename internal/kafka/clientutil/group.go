@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // Member is a member of a group. Assigned is null unless it is a consumer.
@@ -36,6 +38,8 @@ type Position struct {
 	Lag       *int64 `json:"lag"`
 	Member    string `json:"member_id,omitempty"`
 	Members   int    `json:"members,omitempty"` // of a share group, in place of Member
+
+	Queue *share.Report `json:"queue,omitempty"` // see AddShareReports
 
 	deleted   bool // its topic
 	share     bool // the leader reports the lag

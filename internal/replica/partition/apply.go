@@ -70,6 +70,7 @@ func (p *Partition) applyLogStart(e entry) (*outcome, error) {
 	if p.state.mirror.frozen() {
 		return &outcome{err: ErrSealed}, nil
 	}
+	p.countRemoved(e.arg[0], e)
 	p.raiseStart(e.arg[0])
 	return &outcome{}, nil
 }

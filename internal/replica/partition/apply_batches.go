@@ -149,5 +149,6 @@ func (p *Partition) appendMarker(m record.Marker, offset, timestamp int64, e ent
 		return err
 	}
 	p.state.transactions.Close(m, offset)
+	p.state.shares.NoteMarker(offset)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -36,10 +37,16 @@ func (s Shares) Scarce() bool {
 	return s.p.group.shareBytes.Load() >= noNewShareOffsets || !s.p.cfg.Shares.Fits(-s.p.cfg.Shares.Reserve())
 }
 
+// CountsDrops reports whether share.Change.Drop is stored. If not, Commit finishes such records without counting them.
+func (s Shares) CountsDrops() bool { return s.p.cfg.level() >= featurelevel.Queues }
+
 // Commit queues a change, also on a nearly full disk. An epoch other than 0 is the only leader epoch in
 // which it may be applied. Commit calls done once, on any goroutine, and State has the change by then.
 // done must not block. After ErrNotLeader the change may or may not be stored.
 func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
+	if c.Drop && !s.CountsDrops() {
+		c = c.Uncounted()
+	}
 	encoded := c.Append(nil)
 	err := s.admit(c, encoded)
 	if err == nil {
@@ -68,7 +75,7 @@ func (s Shares) admit(c share.Change, encoded []byte) error {
 			return errShareState
 		}
 		return s.p.cfg.Shares.Admit((&share.Group{Name: c.Group}).Size(), budget.Creation)
-	case g != nil && used >= noShareGrowth && len(g.With(c.Start, c.Ranges).Ranges) > len(g.Ranges)+2:
+	case g != nil && used >= noShareGrowth && len(g.With(c.Start, c.Uncounted().Ranges).Ranges) > len(g.Ranges)+2:
 		return errShareState
 	}
 	return nil
@@ -141,6 +148,14 @@ func (p *Partition) applyShares(e entry) (*outcome, error) {
 		out.batches, rest = append(out.batches, batchOutcome{err: err}), after
 	}
 	return out, nil
+}
+
+// countRemoved precedes a rise of the log start. A copy of another cluster's partition loses no jobs: its
+// groups work at the source, and their start offsets arrive late.
+func (p *Partition) countRemoved(start int64, e entry) {
+	if !p.state.foreign() {
+		p.state.shares.Remove(min(start, p.next), e.time)
+	}
 }
 
 // publishSharesLocked shows a state to readers, and counts its memory.

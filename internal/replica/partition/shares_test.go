@@ -101,3 +101,27 @@ func TestNewShareGroupsCountWhileTheyAreQueued(t *testing.T) {
 	r.p.stopServing()
 	r.prints(nil, 0)(r.write(txn(1, 0, 0), "k", "v"), b.Used())
 }
+
+func TestRemovedJobsAreCounted(t *testing.T) {
+	create := command{kind: kindShares, payload: share.Change{Op: share.Initialize, Group: "g", Epoch: share.Epoch{Term: 1}}.Append(nil)}
+	r := mirroring{newTransactor(t)}
+	trim := func(to, at int64) share.Loss {
+		r.restart()
+		r.is(r.try(command{kind: kindLogStart, time: at, arg: [2]int64{to}}.encode(), nil), nil)
+		return r.p.state.shares.Group("g").Lost.Removed
+	}
+	r.apply(create, nil)
+	r.is(r.write(txn(1, 0, 1), "k", "v"), nil)
+	r.end(txn(1, 0, 1), true)
+	r.apply(command{kind: kindBatches}, batchOf(t, 3))
+	r.prints(share.Loss{Records: 1, Time: 10})(trim(1, 10))
+	r.prints(share.Loss{Records: 1, Time: 10})(trim(2, 20)) // the marker
+	r.prints(share.Loss{Records: 4, Time: 30})(trim(99, 30))
+
+	r = newMirroring(t)
+	r.apply(create, nil)
+	r.want(nil, MirrorStep{Start: 5}, foreign(5, 4, false))
+	r.prints(share.Loss{})(trim(6, 10))
+	r.want(nil, MirrorStep{Promote: true})
+	r.prints(share.Loss{Records: 2, Time: 20})(trim(8, 20))
+}

@@ -114,6 +114,7 @@ func (p *Partition) applyRemote(e entry) (*outcome, error) {
 	if err != nil || next.End() > p.next || c.Begin != nil && c.Begin.Compactions != p.state.compactions.seq {
 		return &outcome{err: remote.ErrOutdated}, nil
 	}
+	p.countRemoved(next.Start, e)
 	p.setTiers(next)
 	p.state.transactions.Trim(next.Local)
 	if g := p.group.opened(); g != nil && c.Evict != nil && c.Evict.Urgent {

@@ -64,6 +64,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"quotas", testQuotas},
 		{"console actions", testConsoleActions},
 		{"console listings", testConsoleListings},
+		{"console queue", testConsoleQueue},
 		{"names in health", testHealthHidesNames},
 		{"console quotas", testConsoleQuotas},
 		{"connection quota", testConnectionQuota},

@@ -4,6 +4,7 @@ import { Table } from "./table.js";
 import { asOf, cutNote, facts, nodeLink } from "./parts.js";
 import { action, ask, field, go, heading, place, post, select, where } from "./forms.js";
 import { topicLink } from "./topics.js";
+import { queueCards } from "./queue.js";
 
 const groupLink = (name) => link(href("group", { name }), name || "(no name)");
 
@@ -42,7 +43,7 @@ export function groups(main) {
 
 export function group(main, query) {
   const name = query.get("name") || "";
-  const live = h("span"), about = h("section", { class: "card" });
+  const live = h("span"), about = h("section", { class: "card" }), queue = queueCards(name);
   const members = new Table({
     caption: "Members", key: (m) => m.member_id, empty: "The group has no members.",
     columns: [
@@ -65,7 +66,7 @@ export function group(main, query) {
     ],
   });
   main.append(heading(name || "(no name)", action("Reset offsets", () => reset(name, poll.value ? poll.value.offsets : [])), action("Delete group", () => remove(name))),
-    about, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
+    about, queue.jobs, queue.letters, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element), queue.settings);
   const show = (p) => {
     const g = p.value;
     watched(live, p);
@@ -75,12 +76,13 @@ export function group(main, query) {
       ["Group protocol", g.group_type], ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
       g.offsets.some((o) => o.lag === null) && ["Lag unknown for", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
     ])]);
+    queue.update(g, p.stale);
     members.set(g ? g.members : []);
     offsets.set(g ? g.offsets : []);
     for (const t of [members, offsets]) t.element.classList.toggle("stale", p.stale);
   };
   const poll = new Poll("/api/dashboard/group", { name }, 2000, show);
-  return { title: "Group " + name, table: offsets, update() {}, tick: () => watched(live, poll), end: () => poll.end() };
+  return { title: "Group " + name, table: offsets, update() {}, tick: () => watched(live, poll), end() { poll.end(); queue.end(); } };
 }
 
 /** @param {string} group */

@@ -9,12 +9,12 @@ import { h, badge, bytes, count, href, link, time } from "./dom.js";
 export const recordHeadings = () => h("div", { class: "record-headings" }, ["Partition / offset", "Time", "Key", "Value and headers", "Schema and size"].map((title) => h("span", {}, title)));
 
 // record shows one record: as text, folded JSON or hex, whatever is in it.
-export function record(topic, r) {
+export function record(topic, r, noValue = "no value: a tombstone") {
   return h("li", { "data-key": r.partition + "/" + r.offset, "data-time": r.time },
     link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1 }), r.partition + " / " + count(r.offset)),
     h("time", {}, time(r.time)),
     h("p", { class: "record-key" }, r.key ? inline(r.key.json || r.key) : h("span", { class: "dim" }, "no key")),
-    h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, "no value: a tombstone"),
+    h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, noValue),
       r.headers && h("p", { class: "headers" }, r.headers.map((x) => h("span", {}, inline(x.key), "=", x.value ? inline(x.value) : "null"))),
       ["key", "value"].map((part) => r[part]?.error && h("p", { class: "note" }, "The " + part + " can't be decoded: " + r[part].error))),
     h("p", { class: "size" }, r.value?.format && [badge("plain", r.value.format + (r.value.schema_id ? " #" + r.value.schema_id : "")), " "], r.value && bytes(r.value.bytes)));

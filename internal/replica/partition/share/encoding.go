@@ -21,6 +21,9 @@ var errMalformed = errors.New("the state of a share group is malformed")
 
 // Append appends the change's encoding.
 func (c Change) Append(b []byte) []byte {
+	if c.Drop {
+		c.Op = opDrop
+	}
 	b = append(binary.AppendUvarint(append(b, byte(c.Op)), uint64(len(c.Group))), c.Group...)
 	for _, n := range [...]uint64{c.Epoch.Term, c.Epoch.Counter, uint64(c.Start + 1)} {
 		b = binary.AppendUvarint(b, n)
@@ -42,7 +45,10 @@ func (rs Ranges) append(b []byte) []byte {
 // DecodeChange splits the first change off b.
 func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	d := decoder{rest: b}
-	c.Op = Op(d.number(uint64(Update), uint64(Delete)))
+	c.Op = Op(d.number(uint64(Update), uint64(opDrop)))
+	if c.Op == opDrop {
+		c.Op, c.Drop = Update, true
+	}
 	n := d.number(0, math.MaxInt32)
 	if n > uint64(len(d.rest)) {
 		return c, nil, errMalformed

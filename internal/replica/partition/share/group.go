@@ -56,6 +56,7 @@ type Group struct {
 	Start int64  `json:"start"` // no offset below it is delivered
 	// Ranges ascend. Offsets without one were never delivered. Only archiving ranges lie below Start.
 	Ranges Ranges `json:"ranges,omitempty"`
+	Lost   Losses `json:"lost,omitzero"`
 }
 
 // Memory per group, range and byte of a name. Each covers its size in a manifest, where a name may be escaped.
@@ -63,7 +64,7 @@ const groupBytes, rangeBytes, nameBytes = 128, 24, 6
 
 // Size estimates the group's memory.
 func (g *Group) Size() int64 {
-	return groupBytes + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
+	return groupBytes + g.Lost.size() + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
 }
 
 // Archiving returns the ranges that wait for the dead-letter topic.

@@ -182,7 +182,7 @@ func (k *lock) settle(kind int8, s Settings) Range {
 	case Release:
 		r.Status = s.released(k.deliveries)
 	case Reject:
-		r.Status = s.failed(Rejected)
+		r.Status = Rejected
 	}
 	return r
 }

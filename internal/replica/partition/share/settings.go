@@ -14,25 +14,17 @@ type Settings struct {
 	Earliest, ByDuration bool
 	ResetAge             time.Duration
 
-	DeadLetterTopic string // empty: rejected and exhausted records are done at once
+	DeadLetterTopic string // empty: rejected and exhausted records are dropped
 	CopyRecords     bool   // dead letters have the records' keys and values
 
 	// A released record waits for Backoff, and twice as long after each further delivery, up to MaxBackoff.
 	Backoff, MaxBackoff time.Duration
 }
 
-// failed returns the status of a record that is not delivered again.
-func (s Settings) failed(cause Status) Status {
-	if s.DeadLetterTopic == "" {
-		return Done
-	}
-	return cause
-}
-
 // released returns the status of a record whose delivery has ended without a verdict.
 func (s Settings) released(deliveries int16) Status {
 	if deliveries >= s.DeliveryLimit {
-		return s.failed(Exhausted)
+		return Exhausted
 	}
 	return Available
 }

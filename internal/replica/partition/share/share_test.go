@@ -33,6 +33,7 @@ type model struct {
 	cells    [300]cell
 	due      [300]time.Time // the end of each offset's back-off
 	logStart int64
+	lost     Losses
 	now      time.Time
 	commits  []func(stored bool)
 }
@@ -82,7 +83,7 @@ func (m *model) fetch(r Request, scarce bool) Acquisition {
 
 // settle queues a commit of changes, which must do what verdict says about each offset.
 func (m *model) settle(changes Ranges, verdict func(int64, cell) (kind int8, ok bool)) {
-	next := map[int]cell{}
+	next, dropped := map[int]cell{}, map[int]bool{}
 	for o, c := range m.cells {
 		kind, ok := verdict(int64(o), c)
 		after := cell{status: Done, deliveries: c.deliveries + 1}
@@ -96,11 +97,16 @@ func (m *model) settle(changes Ranges, verdict func(int64, cell) (kind int8, ok 
 			after.status = Available
 		case kind >= Release && m.settings.DeadLetterTopic != "":
 			after.status = map[int8]Status{Release: Exhausted, Reject: Rejected}[kind]
+		case kind >= Release:
+			dropped[o] = true
 		}
 		m.cells[o], next[o] = cell{deliveries: c.deliveries, committing: true}, after
 	}
 	m.commits = append(m.commits, func(stored bool) {
 		for o, after := range next {
+			if stored && dropped[o] && int64(o) >= m.logStart {
+				m.lost.Dropped.Records++
+			}
 			if m.cells[o].committing = false; stored {
 				m.cells[o], m.due[o] = after, m.now.Add(min(m.settings.Backoff<<(after.deliveries-1), m.settings.MaxBackoff))
 			}
@@ -115,7 +121,7 @@ func (m *model) settle(changes Ranges, verdict func(int64, cell) (kind int8, ok 
 
 // apply passes a change, and then the state, through their encodings.
 func (m *model) apply(changes Ranges) {
-	c, _, err := DecodeChange(Change{Op: Update, Group: "g", Start: Unset, Ranges: changes}.Append(nil))
+	c, _, err := DecodeChange(Change{Op: Update, Group: "g", Start: Unset, Ranges: changes, Drop: m.settings.DeadLetterTopic == ""}.Append(nil))
 	err = errors.Join(err, m.state.Apply(c, m.logStart, 0))
 	text, _ := json.Marshal(m.state)
 	if m.state = (State{}); errors.Join(err, json.Unmarshal(text, &m.state)) != nil {
@@ -169,8 +175,13 @@ func (m *model) step() {
 	case n < 18:
 		m.expire(time.Second)
 	case n == 18:
-		m.logStart += r.Int64N(4)
-		m.state.Trim(m.logStart)
+		for range r.Int64N(4) {
+			if m.cells[m.logStart].status == Available {
+				m.lost.Removed.Records++
+			}
+			m.logStart++
+		}
+		m.state.Remove(m.logStart, 0)
 	case n == 19:
 		m.archive()
 	case len(m.commits) > 0:
@@ -181,7 +192,7 @@ func (m *model) step() {
 }
 
 func (m *model) compare() {
-	want, lag := Group{Name: "g", Start: m.logStart}, int64(0)
+	want, lag := Group{Name: "g", Start: m.logStart, Lost: m.lost}, int64(0)
 	for i, c := range m.cells {
 		o := int64(i)
 		if c.status == Done && o == want.Start {
@@ -193,7 +204,7 @@ func (m *model) compare() {
 			lag++
 		}
 	}
-	if g := m.group(); g.Start != want.Start || !slices.Equal(g.Ranges, want.Ranges) || g.Lag(int64(len(m.cells))) != lag {
+	if g := m.group(); g.Start != want.Start || g.Lost != want.Lost || !slices.Equal(g.Ranges, want.Ranges) || g.Lag(int64(len(m.cells))) != lag {
 		m.Fatalf("the state is %+v, want %+v with lag %d", g, want, lag)
 	}
 }
@@ -230,7 +241,7 @@ func TestCommandsAreFenced(t *testing.T) {
 	const gone = -2
 	do := func(op Op, counter uint64, start int64, want error, wantStart int64, ranges ...Range) {
 		t.Helper()
-		err, got := s.Apply(Change{op, "a:b", Epoch{1, counter}, start, ranges}, 3, 0), int64(gone)
+		err, got := s.Apply(Change{op, "a:b", Epoch{1, counter}, start, ranges, false}, 3, 0), int64(gone)
 		if g := s.Group("a:b"); g != nil {
 			got = g.Start
 		}
@@ -274,7 +285,7 @@ func TestMalformedAcknowledgements(t *testing.T) {
 }
 
 func FuzzDecodeChange(f *testing.F) {
-	f.Add(Change{Update, "g", Epoch{}, 4, Ranges{{5, 7, 2, Available}, {7, MaxOffset, 0, Done}}}.Append(nil))
+	f.Add(Change{Update, "g", Epoch{}, 4, Ranges{{5, 7, 2, Available}, {7, MaxOffset, 0, Done}}, false}.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, _, err := DecodeChange(b)
 		if err != nil {

@@ -48,12 +48,17 @@ type Change struct {
 	Epoch  Epoch  `json:"epoch"`
 	Start  int64  `json:"start"` // may be Unset
 	Ranges Ranges `json:"-"`
+	// Drop makes an Update finish its archiving ranges without dead letters, and count them as lost.
+	Drop bool `json:"-"`
 }
 
 // State is the replicated state of a partition's share groups. A copy never changes.
 type State struct {
 	Groups  []*Group   `json:"groups,omitempty"`  // ordered by name
 	Deleted []Deletion `json:"deleted,omitempty"` // oldest first
+	// Markers are the ascending offsets of the latest transaction markers. Only a fetch moves a group past
+	// a marker, so an idle group would otherwise seem to lose it.
+	Markers []int64 `json:"markers,omitempty"`
 }
 
 // A Deletion keeps a delayed command from reviving a group.
@@ -78,7 +83,7 @@ func (s State) Validate() error {
 
 // Size estimates the state's memory.
 func (s State) Size() int64 {
-	size := deletedBytes * int64(len(s.Deleted))
+	size := deletedBytes*int64(len(s.Deleted)) + markerBytes*int64(len(s.Markers))
 	for _, g := range s.Groups {
 		size += g.Size()
 	}
@@ -112,7 +117,7 @@ func (s *State) Apply(c Change, logStart, now int64) error {
 	case g.Epoch != c.Epoch:
 		return FencedError{g.Epoch}
 	}
-	s.put(g.With(c.Start, c.Ranges))
+	s.put(g.updated(c, now))
 	return nil
 }
 
@@ -142,7 +147,12 @@ func (s *State) command(c Change, g *Group, now int64) error {
 	case c.Op == Delete:
 		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), func(other *Group) bool { return other == g })
 		s.Deleted = append(s.Deleted[max(len(s.Deleted)+1-maxDeleted, 0):], Deletion{hash.Sum64(), c.Epoch, now})
+		if len(s.Groups) == 0 {
+			s.Markers = nil
+		}
 		return nil
+	case g != nil && c.Op == Reset:
+		next.Lost = g.Lost
 	case g != nil && c.Op == Initialize:
 		next = g.With(Unset, nil)
 	case g != nil && c.Op == Advance:
@@ -174,15 +184,16 @@ func (s *State) Trim(logStart int64) {
 // KeepStarts forgets the groups' ranges: acknowledgements, delivery counts and waiting dead letters.
 func (s *State) KeepStarts() {
 	for _, g := range s.Groups {
-		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: g.Start})
+		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: g.Start, Lost: g.Lost})
 	}
 }
 
 // Rewound returns the state for a log that was emptied: no group has been delivered anything.
 func (s State) Rewound() State {
 	for _, g := range s.Groups {
-		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: min(g.Start, 0)})
+		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: min(g.Start, 0), Lost: g.Lost})
 	}
+	s.Markers = nil
 	return s
 }
 
@@ -198,18 +209,27 @@ func (s *State) Expire(now int64) {
 	}
 }
 
-// NewestStamp returns the latest time of a group's deletion, or 0.
+// NewestStamp returns the latest time of a group's deletion or loss, or 0.
 func (s State) NewestStamp() (newest int64) {
 	for _, d := range s.Deleted {
 		newest = max(newest, d.Time)
 	}
+	for _, g := range s.Groups {
+		newest = max(newest, g.Lost.Latest())
+	}
 	return newest
 }
 
-// Restamp replaces the times of the deletions after to.
+// Restamp replaces the times of the deletions and losses after to.
 func (s *State) Restamp(to int64) {
 	s.Deleted = slices.Clone(s.Deleted)
 	for i, d := range s.Deleted {
 		s.Deleted[i].Time = min(d.Time, to)
+	}
+	for _, g := range s.Groups {
+		if next := *g; g.Lost.Latest() > to {
+			next.Lost.Dropped.Time, next.Lost.Removed.Time = min(g.Lost.Dropped.Time, to), min(g.Lost.Removed.Time, to)
+			s.put(&next)
+		}
 	}
 }

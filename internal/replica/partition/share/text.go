@@ -7,7 +7,7 @@ import (
 
 var (
 	statusNames = [...]string{Available: "available", Rejected: "rejected", Exhausted: "exhausted", Done: "done"}
-	opNames     = [...]string{Update: "update", Initialize: "initialize", Reset: "reset", Advance: "advance", Delete: "delete"}
+	opNames     = [...]string{Update: "update", Initialize: "initialize", Reset: "reset", Advance: "advance", Delete: "delete", opDrop: "drop"}
 )
 
 // String describes the group for raftsman debug.
@@ -21,6 +21,9 @@ func (g *Group) String() string {
 			b = fmt.Appendf(b, " after delivery %d", r.Deliveries)
 		}
 	}
+	if g.Lost != (Losses{}) {
+		b = fmt.Appendf(b, ", %d dropped, %d removed", g.Lost.Dropped.Records, g.Lost.Removed.Records)
+	}
 	return string(b)
 }
 
@@ -32,6 +35,9 @@ func DescribeChanges(b []byte) string {
 		if err != nil {
 			all = append(all, err.Error())
 			break
+		}
+		if c.Drop {
+			c.Op = opDrop
 		}
 		all, b = append(all, fmt.Sprint(opNames[c.Op], " ", &Group{Name: c.Group, Epoch: c.Epoch, Start: c.Start, Ranges: c.Ranges})), rest
 	}

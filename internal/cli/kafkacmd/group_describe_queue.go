@@ -1,0 +1,42 @@
+package kafkacmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cli/output"
+)
+
+// queueLines adds a share group's totals to the summary. They name no topic, because scripts find a
+// partition's row by that name.
+func (d *groupDescription) queueLines(w io.Writer) {
+	unknown := len(d.Offsets)
+	if q := d.Queue; q != nil {
+		unknown = q.Unknown
+		output.Cells(w, "in flight", q.InFlight)
+		output.Cells(w, "waiting to retry", q.Waiting)
+		if q.OldestAge != nil {
+			output.Cells(w, "oldest record", (time.Duration(*q.OldestAge) * time.Millisecond).Round(time.Second))
+		}
+		if q.Dropped == nil {
+			output.Cells(w, "dropped", "not counted below feature level 7")
+		} else {
+			output.Cells(w, "dropped", lostText(*q.Dropped, "rejected or out of deliveries, without a dead-letter topic"))
+		}
+		output.Cells(w, "removed", lostText(q.Removed, "by retention or a trim, while unfinished"))
+		if q.LastLoss > 0 {
+			output.Cells(w, "last loss", time.UnixMilli(q.LastLoss).UTC().Format(time.RFC3339))
+		}
+	}
+	if unknown > 0 {
+		output.Cells(w, "not counted", "the records in flight, waiting or lost in "+output.Plural(unknown, "partition", "partitions"))
+	}
+}
+
+func lostText(records int64, cause string) any {
+	if records == 0 {
+		return 0
+	}
+	return output.Bad(fmt.Sprintf("%d (%s)", records, cause))
+}
