@@ -92,6 +92,7 @@ var commandCases = []commandCase{
 	{path: "group config set", json: "billing consumer.session.timeout.ms=1m -o json", fails: "billing consumer.session.timeout.ms=1s"},
 	{path: "group config get", json: "billing -o json", fails: "billing colour"},
 	{path: "group config unset", json: "billing consumer.session.timeout.ms -o json", fails: "billing"},
+	{path: "group redrive", why: "it needs dead letters, as in TestRedrive", fails: "billing"},
 	{path: "group delete-offsets", json: "billing orders -o json", fails: "biling orders"},
 	{path: "group delete", json: "billing --if-exists -o json", fails: "billing"},
 

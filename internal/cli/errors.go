@@ -46,6 +46,7 @@ var permissions = map[string]string{
 	"cluster config set":   "alter-configs on the cluster",
 	"cluster config unset": "alter-configs on the cluster",
 	"group delete-offsets": "delete on the group, and read on the topic",
+	"group redrive":        "read and describe-configs on the group, read on its topics and its dead-letter topic, and with --append-missing write on its topics",
 	"group config get":     "describe-configs on the group",
 	"group config set":     "alter-configs on the group, and write on its dead-letter topic to set one",
 	"group config unset":   "alter-configs on the group",

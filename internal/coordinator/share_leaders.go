@@ -41,6 +41,8 @@ type shareItem struct {
 	Start   int64       `json:"start,omitempty"`
 	Report  bool        `json:"report,omitempty"`
 
+	Redrive []byte `json:"redrive,omitempty"`
+
 	of *group.SharePartition
 }
 
@@ -79,7 +81,7 @@ func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
 	defer cancel()
 	left := make([]shareItem, len(job.Partitions))
 	for i, p := range job.Partitions {
-		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, &job.Partitions[i]}
+		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, &job.Partitions[i]}
 		left[i].of.Result = shareResult(ErrNoAnswer)
 	}
 	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
@@ -93,7 +95,7 @@ func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
 		}
 	}
 	for _, p := range job.Partitions {
-		if p.Result.Refused() && time.Since(time.UnixMilli(s.warned.Load())) >= refusalInterval {
+		if p.Result.Refused() && p.Op != share.Redrive && time.Since(time.UnixMilli(s.warned.Load())) >= refusalInterval {
 			s.warned.Store(time.Now().UnixMilli())
 			s.g.Logger.Warn("a partition refuses a command of a share group", "group", job.Group, "topic", p.Topic, "partition", p.Index, "err", p.Result.Message)
 		}
@@ -135,6 +137,10 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 		switch p, here := s.g.Replicas.Get(item.id()); {
 		case !here:
 			results <- result{i, shareResult(partition.ErrNotLeader)}
+		case item.Op == share.Redrive:
+			s.queries.Go(func() {
+				redriveShare(p, q.Group, item.Redrive, func(r group.ShareResult) { results <- result{i, r} })
+			})
 		case item.Op != 0:
 			change := share.Change{Op: item.Op, Group: q.Group, Epoch: item.Epoch, Start: item.Start}
 			commitShare(p.Shares(), change, func(err error) { results <- result{i, shareResult(err)} })

@@ -192,20 +192,21 @@ func (s *Service) Release(group, id string) {
 	}
 }
 
-// Archived commits archiving ranges of g as done, once the dead-letter topic has their records.
-func (s *Service) Archived(p *partition.Partition, g *share.Group, ranges []share.Range) error {
-	return s.finish(p, g, share.Change{Ranges: ranges, Drop: true}.Uncounted())
+// Archived commits archiving ranges of g as done, once the dead-letter topic has their records. epoch is the
+// leader epoch in which g was read: under another leader, the records may have been archived and redriven.
+func (s *Service) Archived(p *partition.Partition, epoch int32, g *share.Group, ranges []share.Range) error {
+	return s.finish(p, epoch, g, share.Change{Ranges: ranges, Drop: true}.Uncounted())
 }
 
 // Discard commits archiving ranges of g as done without their dead letters, and counts them as lost.
-func (s *Service) Discard(p *partition.Partition, g *share.Group, ranges []share.Range) error {
-	return s.finish(p, g, share.Change{Ranges: ranges, Drop: true})
+func (s *Service) Discard(p *partition.Partition, epoch int32, g *share.Group, ranges []share.Range) error {
+	return s.finish(p, epoch, g, share.Change{Ranges: ranges, Drop: true})
 }
 
-func (s *Service) finish(p *partition.Partition, g *share.Group, c share.Change) error {
+func (s *Service) finish(p *partition.Partition, epoch int32, g *share.Group, c share.Change) error {
 	c.Op, c.Group, c.Epoch, c.Start = share.Update, g.Name, g.Epoch, share.Unset
 	result := make(chan error, 1)
-	p.Shares().Commit(0, c, func(err error) { result <- err })
+	p.Shares().Commit(epoch, c, func(err error) { result <- err })
 	err := <-result
 	s.mu.RLock()
 	defer s.mu.RUnlock()

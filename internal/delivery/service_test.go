@@ -152,7 +152,7 @@ func TestWaitingFetchIsWoken(t *testing.T) {
 	wakes(func() { r.must(r.acknowledge(0, share.Accept)) }, 1)
 	r.must(r.acknowledge(1, share.Reject))
 	g, _, _ := stateOf(r.p, "g")
-	wakes(func() { r.must(r.service.Archived(r.p, g, g.Archiving())) }, 2)
+	wakes(func() { r.must(r.service.Archived(r.p, 0, g, g.Archiving())) }, 2)
 }
 
 func TestLockExpires(t *testing.T) {

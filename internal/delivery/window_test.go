@@ -87,8 +87,11 @@ func TestRejectionsNotifyTheWriter(t *testing.T) {
 	r.expect(0)
 	r.must(r.acknowledge(0, share.Reject))
 	r.await(notified)
-	g, _, _ := stateOf(r.p, "g")
-	r.must(New(r.service.opts).Archived(r.p, g, g.Archiving())) // a new leader has no window
+	g, o, _ := stateOf(r.p, "g")
+	if r.service.Archived(r.p, o.Epoch+1, g, g.Archiving()) == nil {
+		t.Error("a commit for another leader epoch is accepted")
+	}
+	r.must(New(r.service.opts).Archived(r.p, o.Epoch, g, g.Archiving())) // a new leader has no window
 	if g, _, _ = stateOf(r.p, "g"); g.Start != 1 || len(notified) > 0 {
 		t.Errorf("%+v, and %d more notifications", g, len(notified))
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // AlterShareGroupOffsets (key 91), version 0 (KIP-932)
@@ -14,6 +15,10 @@ import (
 // After offset -1, share.auto.offset.reset applies again.
 
 func (s *Server) alterShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
+	if clientutil.IsRedrive(req) {
+		s.redrive(x, req)
+		return
+	}
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
 	for _, t := range req.Topics {
 		add := c.topic(t.Topic)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // changed records one change. A denial has been recorded as such.
@@ -113,7 +114,9 @@ func (x *exchange) auditOperations(response kmsg.Response, note auditNote) bool 
 		}
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		req := x.change.(*kmsg.AlterShareGroupOffsetsRequest)
-		if len(resp.Topics) == 0 {
+		if clientutil.IsRedrive(req) {
+			auditRedrive(req, resp.ErrorCode, note)
+		} else if len(resp.Topics) == 0 {
 			note(auth.Group(req.GroupID), resp.ErrorCode, "")
 		}
 		for i, t := range resp.Topics {

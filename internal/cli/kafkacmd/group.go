@@ -36,7 +36,7 @@ type listedGroup struct {
 
 func NewGroup() *cobra.Command {
 	return cmdutil.Group("group", "List consumer and share groups, reset their offsets, and delete them",
-		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupConfig(), newGroupDelete(), newGroupDeleteOffsets())
+		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupRedrive(), newGroupConfig(), newGroupDelete(), newGroupDeleteOffsets())
 }
 
 func newGroupList() *cobra.Command {

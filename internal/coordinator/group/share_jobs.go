@@ -33,7 +33,8 @@ type SharePartition struct {
 	Op      share.Op // 0 is a query
 	Epoch   share.Epoch
 	Start   int64
-	Report  bool // a query also asks for a share.Report
+	Report  bool   // a query also asks for a share.Report
+	Redrive []byte // with that Op: the encoded change, or nothing to ask for the State
 	Result  ShareResult
 }
 
@@ -51,6 +52,10 @@ type ShareResult struct {
 	LeaderEpoch int32 `json:"leader_epoch,omitempty"`
 
 	Report *share.Report `json:"report,omitempty"` // if the query has asked for it
+
+	// The result of a share.Redrive without a change.
+	State    *share.Group `json:"state,omitempty"`
+	Mirrored bool         `json:"mirrored,omitempty"`
 }
 
 // Refused reports whether a command is known to have had no effect, for a lasting reason.

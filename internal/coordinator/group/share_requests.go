@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // shareRequests finds or creates the share groups that requests name, and keeps the types of groups apart.
@@ -21,7 +23,11 @@ func (r shareRequests) serve(c call) bool {
 	case *kmsg.ShareGroupDescribeRequest:
 		r.describe(c, req)
 	case ShareOffsets:
-		r.offsets(c, req)
+		if len(req.Partitions) == 1 && req.Partitions[0].Op == share.Redrive {
+			r.redrive(c, req)
+		} else {
+			r.offsets(c, req)
+		}
 	case MirrorCommit:
 		if !req.Share {
 			return r.serveOther(c)

@@ -32,13 +32,15 @@ type destination struct {
 
 // attempt writes one batch of an origin's letters, and commits their records as done.
 func (w *Writer) attempt(ctx context.Context, o origin) error {
+	before, _ := o.p.Offsets()
+	epoch := before.Epoch
 	g, ranges := o.waiting()
 	if len(ranges) == 0 {
 		return nil
 	}
 	settings := w.opts.Settings(o.group)
 	if settings.DeadLetterTopic == "" || settings.DeadLetterTopic == UnknownTopic {
-		return w.discard(ctx, o, g, ranges)
+		return w.discard(ctx, o, epoch, g, ranges)
 	}
 	to, err := w.resolve(ctx, settings.DeadLetterTopic, o.p.Identity().Index)
 	if err != nil {
@@ -52,7 +54,7 @@ func (w *Writer) attempt(ctx context.Context, o origin) error {
 			if w.metrics.written.Add(float64(written)); settings.CopyRecords {
 				w.metrics.uncopied.Add(float64(written - copied))
 			}
-			return w.opts.Delivery.Archived(o.p, g, head(ranges, written))
+			return w.opts.Delivery.Archived(o.p, epoch, g, head(ranges, written))
 		case !errors.Is(err, partition.ErrTooLarge):
 			return err
 		case written > 1:
@@ -133,7 +135,7 @@ func (w *Writer) resolve(ctx context.Context, topic string, index int32) (to des
 
 // discard drops letters if etcd itself says that their group has no dead-letter topic. The ranges were
 // read before etcd is asked, so the setting was removed after they had begun to wait.
-func (w *Writer) discard(ctx context.Context, o origin, g *share.Group, ranges []share.Range) error {
+func (w *Writer) discard(ctx context.Context, o origin, epoch int32, g *share.Group, ranges []share.Range) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	set, err := w.opts.Store.ReadGroupConfig(ctx, o.group)
@@ -143,7 +145,7 @@ func (w *Writer) discard(ctx context.Context, o origin, g *share.Group, ranges [
 	if err != nil {
 		return problem{"its dead-letter topic is unknown: " + err.Error(), "check etcd and the key " + cluster.GroupConfigKey(o.group)}
 	}
-	if err := w.opts.Delivery.Discard(o.p, g, ranges); err != nil {
+	if err := w.opts.Delivery.Discard(o.p, epoch, g, ranges); err != nil {
 		return err
 	}
 	w.metrics.discarded.Add(float64(count(ranges)))

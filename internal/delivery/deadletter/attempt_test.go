@@ -27,7 +27,7 @@ func TestDiscardNeedsConfirmationFromEtcd(t *testing.T) {
 		if stored != "" {
 			expect.That(client.Put(t.Context(), "/raftsman/test/"+cluster.GroupConfigKey("g"), stored)).Is(t, expect.Any, nil)
 		}
-		err := w.discard(t.Context(), origin{p, "g"}, &share.Group{Name: "g"}, []share.Range{{End: 1, Status: share.Rejected}})
+		err := w.discard(t.Context(), origin{p, "g"}, 0, &share.Group{Name: "g"}, []share.Range{{End: 1, Status: share.Rejected}})
 		// The partition's feature level has no share groups, so a commit shows as ErrNotTaken.
 		if errors.Is(err, partition.ErrNotTaken) != wantCommit || errors.As(err, new(problem)) == wantCommit {
 			t.Errorf("got %v, want a commit: %t", err, wantCommit)

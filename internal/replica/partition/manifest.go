@@ -50,7 +50,7 @@ type Manifest struct {
 
 const (
 	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
-	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors, 9 share groups and 10 switches.
+	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors, 9 share groups and 10 switches and redrives.
 	// See Manifest.versioned.
 	manifestVersion = 10
 	maxManifest     = 64 << 20 // bytes
@@ -59,7 +59,7 @@ const (
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Mirror.generation() > 0, m.Mirror.rewinds(), m.Log.Life() > 0:
+	case m.Mirror.generation() > 0, m.Mirror.rewinds(), m.Log.Life() > 0, m.Shares.Redrives() > 0:
 		m.Version = manifestVersion
 	case !m.Shares.IsZero():
 		m.Version = 9

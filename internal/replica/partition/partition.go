@@ -153,6 +153,7 @@ func (p *Partition) publish() {
 	p.publishLifeLocked()
 	thawed := p.mirror.Swap(p.state.mirror).frozen() && !p.state.mirror.frozen()
 	p.countProducersLocked()
+	redriven := p.shares.Redrives() != p.state.shares.Redrives()
 	p.publishSharesLocked(p.state.shares)
 	t := &p.state.transactions
 	p.aborted = t.Aborted()
@@ -162,7 +163,7 @@ func (p *Partition) publish() {
 	p.tiers, p.firstStored = p.state.tiers, p.log.Start()
 	start := p.tiers.Start
 	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch, Downloads: p.offsets.Downloads}
-	wake := now != p.offsets || thawed
+	wake := now != p.offsets || thawed || redriven
 	p.offsets = now
 	p.leadingLocked()
 	if wake {

@@ -70,6 +70,8 @@ func (s Shares) admit(c share.Change, encoded []byte) error {
 		return err
 	}
 	switch g, used := state.Group(c.Group), s.p.group.shareBytes.Load(); {
+	case c.Op == share.Redrive:
+		return s.admitRedrive(c)
 	case g == nil && c.Op != share.Update && c.Op != share.Delete:
 		if used >= noNewShareGroups {
 			return errShareState

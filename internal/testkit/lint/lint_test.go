@@ -39,7 +39,7 @@ var layers = [][]string{
 	{"internal/replica", "internal/replica/tiering", "internal/cluster/registration", "internal/cluster/clustertime"},
 	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
-	{"internal/cluster/seed", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery"},
+	{"internal/cluster/seed", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
 	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group"},
 	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},

@@ -56,6 +56,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"host ACLs", testHostACLs},
 		{"revocation", testRevocation},
 		{"share sessions", testShareSessions},
+		{"redrive", testRedriveAccess},
 		{"fetch session of another principal", testFetchSessionOwner},
 		{"deleted user", testDeletedUser},
 		{"re-created user", testRecreatedUser},

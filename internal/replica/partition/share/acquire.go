@@ -46,7 +46,7 @@ func (l *Locks) Acquire(g *Group, s Settings, r Request, from int64, scarce bool
 	if n := len(g.Ranges); n > 0 {
 		base, known = min(base, g.Ranges[0].First), max(known, g.Ranges[n-1].End)
 	}
-	if a.window = base + s.Window; s.Backoff > 0 {
+	if a.window = base + s.Window; s.Backoff > 0 || g.Start < g.Redrives.End {
 		a.window = g.sparseWindow(s.Window)
 	}
 	if scarce {

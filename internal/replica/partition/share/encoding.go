@@ -9,7 +9,7 @@ import (
 
 // All numbers are unsigned varints:
 //
-//	change  op | length, group | term | counter | start + 1 | ranges
+//	change  op | length, group | term | counter | start + 1 | ranges | in a Redrive: count | token | n | n × mark
 //	ranges  n | n × { first − previous end | end − first | deliveries << 2 + status }
 //
 // A manifest has ranges in Base64.
@@ -28,7 +28,10 @@ func (c Change) Append(b []byte) []byte {
 	for _, n := range [...]uint64{c.Epoch.Term, c.Epoch.Counter, uint64(c.Start + 1)} {
 		b = binary.AppendUvarint(b, n)
 	}
-	return c.Ranges.append(b)
+	if b = c.Ranges.append(b); c.Op == Redrive {
+		b = c.Redrives.append(b)
+	}
+	return b
 }
 
 func (rs Ranges) append(b []byte) []byte {
@@ -45,7 +48,7 @@ func (rs Ranges) append(b []byte) []byte {
 // DecodeChange splits the first change off b.
 func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	d := decoder{rest: b}
-	c.Op = Op(d.number(uint64(Update), uint64(opDrop)))
+	c.Op = Op(d.number(uint64(Update), uint64(Redrive)))
 	if c.Op == opDrop {
 		c.Op, c.Drop = Update, true
 	}
@@ -56,7 +59,9 @@ func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	c.Group, d.rest = string(d.rest[:n]), d.rest[n:]
 	c.Epoch = Epoch{d.number(0, math.MaxUint64), d.number(0, math.MaxUint64)}
 	c.Start = int64(d.number(0, MaxOffset+1)) - 1
-	c.Ranges = d.ranges()
+	if c.Ranges = d.ranges(); c.Op == Redrive {
+		c.Redrives = d.redrives()
+	}
 	return c, d.rest, d.err
 }
 

@@ -14,7 +14,7 @@ import (
 	"sort"
 )
 
-// Status is the durable state of an offset. It only ever rises.
+// Status is the durable state of an offset. Only a Redrive lowers it.
 type Status uint8
 
 // The values of Status. Their numbers are stored.
@@ -57,6 +57,8 @@ type Group struct {
 	// Ranges ascend. Offsets without one were never delivered. Only archiving ranges lie below Start.
 	Ranges Ranges `json:"ranges,omitempty"`
 	Lost   Losses `json:"lost,omitzero"`
+
+	Redrives Redrives `json:"redrives,omitzero"`
 }
 
 // Memory per group, range and byte of a name. Each covers its size in a manifest, where a name may be escaped.
@@ -64,7 +66,7 @@ const groupBytes, rangeBytes, nameBytes = 128, 24, 6
 
 // Size estimates the group's memory.
 func (g *Group) Size() int64 {
-	return groupBytes + g.Lost.size() + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
+	return groupBytes + g.Lost.size() + g.Redrives.size() + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
 }
 
 // Archiving returns the ranges that wait for the dead-letter topic.

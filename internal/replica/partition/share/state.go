@@ -50,6 +50,8 @@ type Change struct {
 	Ranges Ranges `json:"-"`
 	// Drop makes an Update finish its archiving ranges without dead letters, and count them as lost.
 	Drop bool `json:"-"`
+	// Redrives replaces the group's in a Redrive, except for its End.
+	Redrives Redrives `json:"-"`
 }
 
 // State is the replicated state of a partition's share groups. A copy never changes.
@@ -110,6 +112,8 @@ func (s *State) Apply(c Change, logStart, now int64) error {
 	}
 	g := s.Group(c.Group)
 	switch {
+	case c.Op == Redrive:
+		return s.redrive(c, g, logStart)
 	case c.Op != Update:
 		return s.command(c, g, now)
 	case g == nil:
@@ -152,7 +156,8 @@ func (s *State) command(c Change, g *Group, now int64) error {
 		}
 		return nil
 	case g != nil && c.Op == Reset:
-		next.Lost = g.Lost
+		next.Lost, next.Redrives = g.Lost, g.Redrives
+		next.Redrives.End = 0
 	case g != nil && c.Op == Initialize:
 		next = g.With(Unset, nil)
 	case g != nil && c.Op == Advance:

@@ -7,7 +7,7 @@ import (
 
 var (
 	statusNames = [...]string{Available: "available", Rejected: "rejected", Exhausted: "exhausted", Done: "done"}
-	opNames     = [...]string{Update: "update", Initialize: "initialize", Reset: "reset", Advance: "advance", Delete: "delete", opDrop: "drop"}
+	opNames     = [...]string{Update: "update", Initialize: "initialize", Reset: "reset", Advance: "advance", Delete: "delete", opDrop: "drop", Redrive: "redrive"}
 )
 
 // String describes the group for raftsman debug.

@@ -1,0 +1,150 @@
+package kafkacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/delivery/redrive"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/units"
+)
+
+func newGroupRedrive() *cobra.Command {
+	var (
+		kafka  cmdutil.KafkaFlags
+		format output.Format
+		topics []string
+		before string
+		opts   redrive.Options
+	)
+	cmd := &cobra.Command{
+		Use:   "redrive NAME",
+		Short: "Give dead letters back to their share group",
+		Long: `Delivers the jobs in a share group's dead-letter topic to that group again, with their original
+offsets and headers and with new delivery counts. Other readers of the topic do not see them
+again. It only shows the changes unless you give --execute. The workers can keep running.
+
+You can interrupt and repeat it: each letter is used once, and stays in its topic. A job that
+fails again gets a new letter, which the next run takes.
+
+If retention or compaction has removed a letter's record, its partition stays unchanged until
+you add --append-missing, --skip-missing or both. An appended copy is a new record: all readers
+of the topic see it, it replaces its key's value in a compacted topic, and an interrupted or
+concurrent run can append it twice.`,
+		Example: `  raftsman group redrive orders-workers
+  raftsman group redrive orders-workers --execute
+  raftsman group redrive orders-workers --topic orders:0 --append-missing --execute`,
+		Args: cmdutil.ExactArgs("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if opts.Topics, err = parseChosen(topics); err != nil {
+				return exitcode.Invalid(err)
+			}
+			if opts.Group = args[0]; opts.Timeout <= 0 {
+				return exitcode.Invalid(errors.New("--timeout must be positive"))
+			}
+			if cmd.Flags().Changed("skip-before") {
+				var ok bool
+				if opts.SkipBefore, ok = units.ParseTime(strings.TrimPrefix(before, "@"), time.Now()); !ok {
+					return exitcode.Invalid(fmt.Errorf("--skip-before %q: it must be a time, such as @2026-11-21T08:00:00Z or @-7d", before))
+				}
+			}
+			var result redrive.Result
+			err = kafka.AdminWith(cmd, copyProducer(), func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {
+				if err = checkRedrive(ctx, adm, opts); err != nil {
+					return err
+				}
+				if result, err = redrive.Run(cmd.Context(), client, opts); err != nil { // it may outlast ctx
+					return fmt.Errorf("redrive group %q: %w", opts.Group, err)
+				}
+				return nil
+			})
+			if errors.Is(err, redrive.ErrMissing) || errors.Is(err, redrive.ErrNoTopic) {
+				err = exitcode.With(exitcode.Refused, err)
+			}
+			if result.Partitions == nil {
+				return err
+			}
+			return cmp.Or(err, output.Render(cmd, format, result, func(w io.Writer) { redriveTable(w, result) }))
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&opts.Execute, "execute", false, "apply the changes instead of only showing them")
+	f.StringArrayVar(&topics, "topic", nil, "only the jobs of this topic, TOPIC[:PARTITION,...]; may be repeated")
+	f.StringVar(&opts.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this topic instead of the group's current one")
+	f.BoolVar(&opts.AppendMissing, "append-missing", false, "if a record is gone, append its letter's copy to the topic, where all readers see it")
+	f.BoolVar(&opts.SkipMissing, "skip-missing", false, "give up the jobs whose records are gone and are not appended")
+	f.StringVar(&before, "skip-before", "", "give up the letters that were written before this time, such as @2026-11-21T08:00:00Z or @-7d")
+	f.DurationVar(&opts.Timeout, "timeout", redrive.DefaultTimeout, "stop after this long without progress")
+	cmdutil.CompleteFlag(cmd, "topic", kafka.CompleteTopics)
+	cmdutil.CompleteFlag(cmd, "dead-letter-topic", kafka.CompleteTopics)
+	cmd.ValidArgsFunction = kafka.CompleteGroups
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}
+
+// copyProducer keeps a copy in its job's partition, and leaves the limit of its size to the topic.
+func copyProducer() []kgo.Opt {
+	return []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(64 << 20)}
+}
+
+// checkRedrive refuses misspelt names, for which a run would only find no letters.
+func checkRedrive(ctx context.Context, adm *kadm.Client, opts redrive.Options) error {
+	if g, err := knownGroup(ctx, adm, opts.Group); err != nil {
+		return err
+	} else if g.Type != clientutil.Share {
+		return exitcode.Refusef("group %q is a consumer group, and has no dead letters: raftsman group reset makes it read records again", opts.Group)
+	}
+	for _, name := range slices.Sorted(maps.Keys(opts.Topics)) {
+		t, err := cmdutil.TopicMetadata(ctx, adm, name)
+		if err != nil {
+			return err
+		}
+		if chosen := opts.Topics[name]; len(chosen) > 0 && int(slices.Max(chosen)) >= len(t.Partitions) {
+			return exitcode.Refusef("topic %q has no partition %d", name, slices.Max(chosen))
+		}
+	}
+	return nil
+}
+
+func redriveTable(w io.Writer, r redrive.Result) {
+	var letters, redriven, appended int64
+	output.Heading(w, "TOPIC", "PARTITION", "LETTERS", "REDRIVEN", "DUPLICATES", "APPENDED", "SKIPPED", "MISSING", "REMAINING", "EARLIER")
+	for _, p := range r.Partitions {
+		output.Cells(w, p.Topic, p.Partition, p.Letters, p.Redriven, p.Duplicates, p.Appended, p.Skipped, p.Missing, p.Remaining, p.Earlier)
+		letters, redriven, appended = letters+p.Letters, redriven+p.Redriven, appended+p.Appended
+	}
+	for _, p := range r.Partitions {
+		if p.Problem != "" {
+			fmt.Fprintf(w, "%s/%d: %s\n", p.Topic, p.Partition, p.Problem)
+		}
+	}
+	if r.Foreign > 0 {
+		fmt.Fprintf(w, "records in %s that are not letters of this group: %d\n", r.DeadLetterTopic, r.Foreign)
+	}
+	if redriven > 0 {
+		fmt.Fprintln(w, "only this group gets the redriven jobs; other readers of the topic do not see them again")
+	}
+	if appended > 0 {
+		fmt.Fprintln(w, "the appended copies are new records, which all readers of the topic see")
+	}
+	if letters == 0 {
+		fmt.Fprintf(w, "%s has no letters to give back\n", r.DeadLetterTopic)
+	} else if !r.Executed {
+		fmt.Fprintln(w, "nothing was changed; add --execute to apply this")
+	}
+}

@@ -1,0 +1,180 @@
+// Package redrive gives dead letters back to their share group, as a Kafka client.
+//
+// A letter names the offset of its job. A run reopens that offset in the group's state, so nothing is produced
+// and no other reader sees the job again. The same raft entry stores a mark: a hash of the last letter used.
+// The entry applies only to the state for which it was planned, so each letter is used once.
+//
+// # Non-obvious
+//
+// A failover can write a letter twice, so only a job's last letter reopens it. A round reads the states first
+// and then the rest of the letters: if a job was done in the state, it has seen all its confirmed letters.
+// Letters that were written after the run began are never used, or jobs that keep failing would keep it going.
+package redrive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+const (
+	// DefaultTimeout is the default of Options.Timeout.
+	DefaultTimeout = 30 * time.Second
+	retryPause     = 250 * time.Millisecond
+)
+
+// Errors of Run.
+var (
+	ErrNoTopic = errors.New("the group has no dead-letter topic: name an earlier one with --dead-letter-topic")
+	ErrMissing = errors.New("letters cannot be given back")
+)
+
+// Options say what Run does.
+type Options struct {
+	Group           string
+	DeadLetterTopic string             // by default, the group's
+	Topics          map[string][]int32 // of the jobs; no topics or no partitions mean all
+	Execute         bool               // otherwise Run only counts
+
+	// A partition with letters whose records are gone stays unchanged, unless these two cover all of them.
+	// AppendMissing produces the letters' copies, with the client's partitioner. SkipMissing drops the rest.
+	AppendMissing, SkipMissing bool
+	// SkipBefore drops the letters that were written earlier.
+	SkipBefore time.Time
+
+	Timeout time.Duration // without progress
+	// OnReopen is called before offsets may be reopened, and done once that is confirmed, refused or given up.
+	OnReopen func(topic string, partition int32, offsets []int64) (done func(confirmed bool))
+}
+
+// Result is what a run has done, or would do.
+type Result struct {
+	Group           string      `json:"group"`
+	DeadLetterTopic string      `json:"dead_letter_topic"`
+	Executed        bool        `json:"executed"`
+	Partitions      []Partition `json:"partitions"`
+	Foreign         int64       `json:"foreign"` // records that are not letters of this group
+}
+
+// Partition counts the letters about one partition's jobs.
+type Partition struct {
+	Topic      string `json:"topic"`
+	Partition  int32  `json:"partition"`
+	Letters    int64  `json:"letters"` // the sum of the next six
+	Redriven   int64  `json:"redriven"`
+	Duplicates int64  `json:"duplicates"` // the job has a later letter, or is in the queue already
+	Appended   int64  `json:"appended"`
+	Skipped    int64  `json:"skipped"`
+	Missing    int64  `json:"missing"`   // the record is gone, and no option covers the letter
+	Remaining  int64  `json:"remaining"` // because of Problem
+	Earlier    int64  `json:"earlier"`   // used by other runs
+	Problem    string `json:"problem,omitempty"`
+}
+
+type run struct {
+	Options
+	client     *kgo.Client
+	reader     reader
+	letters    letterTopic
+	progressed time.Time
+}
+
+// Run gives back the letters that no run has used. A failure in one partition does not stop the others.
+// The result has no Partitions if the letters could not be read, and is valid after any other error.
+func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) {
+	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
+	r := &run{Options: opts, client: client, reader: newReader(client, opts.Timeout)}
+	if err := r.findTopic(ctx); err != nil {
+		return Result{}, err
+	}
+	r.letters = newLetterTopic(r.Options)
+	if err := r.letters.catchUp(ctx, r.reader); err != nil {
+		return Result{}, err
+	}
+	queues := r.letters.sortedQueues()
+	err := r.rounds(ctx, slices.Clone(queues))
+	result := Result{r.Group, r.DeadLetterTopic, r.Execute, []Partition{}, r.letters.foreign}
+	for _, q := range queues {
+		q.settle(false)
+		result.Partitions = append(result.Partitions, q.summary())
+		if err == nil && q.err != nil && (r.Execute || !errors.Is(q.err, ErrMissing)) {
+			err = fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
+		}
+	}
+	return result, err
+}
+
+func (r *run) findTopic(ctx context.Context) error {
+	if r.DeadLetterTopic != "" {
+		return nil
+	}
+	err := retry(ctx, r.Timeout, func(ctx context.Context) error {
+		c := clientutil.GroupConfigs(ctx, r.client, []string{r.Group})[r.Group]
+		r.DeadLetterTopic = strings.TrimSpace(c.Effective[config.DeadLetterTopic])
+		return c.Err
+	})
+	if err != nil {
+		return fmt.Errorf("get the group's settings: %w", err)
+	} else if r.DeadLetterTopic == "" {
+		return ErrNoTopic
+	}
+	return nil
+}
+
+// rounds works on the queues until each is finished or has failed, or until none makes progress any more.
+func (r *run) rounds(ctx context.Context, queues []*queue) error {
+	for r.progressed = time.Now(); ; {
+		last := time.Since(r.progressed) >= r.Timeout
+		for _, q := range queues {
+			q.err = r.inspect(ctx, q)
+		}
+		if err := r.letters.catchUp(ctx, r.reader); err != nil {
+			return err
+		}
+		for _, q := range queues {
+			if q.err == nil {
+				q.err = r.advance(ctx, q)
+			}
+		}
+		queues = slices.DeleteFunc(queues, func(q *queue) bool { return !temporary(q.err) })
+		if len(queues) == 0 || last && time.Since(r.progressed) >= r.Timeout {
+			return nil
+		}
+		if err := pace.Sleep(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+// temporary reports whether there is an error that another attempt may not meet.
+func temporary(err error) bool {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return code.Retriable
+	}
+	return err != nil && !errors.Is(err, ErrMissing) && !errors.As(err, new(lasting))
+}
+
+// lasting marks an error as not temporary.
+type lasting struct{ error }
+
+// retry repeats a request after temporary errors.
+func retry(ctx context.Context, timeout time.Duration, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		if err := request(ctx); !temporary(err) || pace.Sleep(ctx, retryPause) != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+var errRedriveLevel = Errorf(kerr.UnsupportedVersion,
+	"a redrive needs feature level %d: upgrade all nodes and run raftsman cluster level --raise", featurelevel.Queues)
+
+// redrive serves a clientutil.Redrive, with the permissions of a reset.
+func (s *Server) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
+	c := s.newShareOffsetsCall(x, req, req.GroupID)
+	r, _, err := clientutil.RedriveOf(req)
+	switch {
+	case c.refused != nil:
+	case err != nil:
+		c.refused = Errorf(kerr.InvalidRequest, "%v", err)
+	case !s.atLevel(featurelevel.Queues):
+		c.refused = errRedriveLevel
+	}
+	respond := func(got *group.ShareOffsetsResponse) {
+		switch result := c.results[topicPartition{r.Topic, r.Partition}]; {
+		case got.ErrorCode != 0:
+			x.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: got.ErrorCode, ErrorMessage: got.ErrorMessage})
+		case result.Code != 0:
+			x.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: result.Code, ErrorMessage: shareResultMessage(result)})
+		default:
+			x.reply(clientutil.RedriveResponse(result.State))
+		}
+	}
+	if c.topic(r.Topic)(r.Partition, 0); len(c.req.Partitions) > 0 {
+		c.req.Partitions[0].Op, c.req.Partitions[0].Redrive = share.Redrive, r.Change
+	} else if c.refused == nil { // the partition is unknown or denied
+		respond(new(group.ShareOffsetsResponse))
+		return
+	}
+	c.send(respond)
+}
+
+// auditRedrive leaves out the requests that only read.
+func auditRedrive(req *kmsg.AlterShareGroupOffsetsRequest, code int16, note auditNote) {
+	r, change, err := clientutil.RedriveOf(req)
+	if err != nil || len(r.Change) == 0 {
+		return
+	}
+	var records int64
+	for _, offsets := range change.Ranges {
+		records += offsets.End - offsets.First
+	}
+	note(auth.Group(req.GroupID), code, "redrive %.249s/%d records=%d", r.Topic, r.Partition, records)
+}
