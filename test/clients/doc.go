@@ -17,6 +17,7 @@
 //	secured_test.go       its cluster, users and ACLs; issuer_test.go: its token issuer
 //	tools_test.go         Kafka's command-line tools
 //	share_test.go         share groups: franz-go's own tests, Java, Python, Kafka's tools and docs/queues.md
+//	queue_*_test.go       docs/queue-workers.md; jobs that crash their workers, and outages; jobworker/: their worker in Go
 //	streams_test.go       Kafka Streams with exactly_once_v2, also while nodes and instances are killed
 //	connect_test.go       distributed Kafka Connect with an exactly-once source
 //	mirrormaker_test.go   MirrorMaker 2 from Apache Kafka, configured as in docs/operations/mirrormaker.md
