@@ -21,6 +21,7 @@ type features struct {
 	transactions bool
 	newGroups    bool // KIP-848
 	shareGroups  bool // KIP-932, with dead letters
+	retries      bool // back-off and redrive; set by prepareShareGroups
 }
 
 // prepareFeatures asks the cluster for its features, and creates the topics of transactions.

@@ -443,6 +443,9 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 	for i, g := range slices.Repeat(r.shareGroups(), producersEach) {
 		start(fmt.Sprint("worker", i), r.shareWork(g))
 	}
+	if r.has.retries {
+		start("redriver", r.redriver)
+	}
 	return func() error {
 		wg.Wait()
 		mu.Lock()

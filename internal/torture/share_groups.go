@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -22,10 +23,14 @@ const deadLetterPrefix = "dlq."
 // Lock durations: the least that a cluster allows by default, and the least after client.tune.
 const usualLock, shortLock = 15 * time.Second, time.Second
 
+// The back-off of one group, before stretching. The third wait reaches the maximum.
+const backoff, maxBackoff = 400 * time.Millisecond, time.Second
+
 // A shareGroup consumes a topic that other clients write.
 type shareGroup struct {
 	name, topic string
 	via         history.Via
+	retries     history.Retries
 	settings    []string // pairs of a name and a value
 }
 
@@ -33,10 +38,14 @@ func (r *run) deadLetters() partition { return partition{deadLetterPrefix + r.to
 
 func (r *run) shareGroups() (all []shareGroup) {
 	if r.has.shareGroups {
-		all = append(all, shareGroup{r.topic + "-queue", r.topic, history.Leader, []string{"share.delivery.count.limit", "2", "errors.deadletterqueue.copy.record.enable", "true"}})
+		all = append(all, shareGroup{r.topic + "-queue", r.topic, history.Leader, history.Retries{Limit: 2}, nil})
 	}
 	if r.has.shareGroups && r.has.transactions {
-		all = append(all, shareGroup{r.topic + "-committed-queue", r.inputTopic(), history.Isolated, []string{"share.isolation.level", "read_committed"}})
+		retries := history.Retries{Limit: 4}
+		if r.has.retries {
+			retries.Backoff, retries.MaxBackoff = r.stretch(backoff), r.stretch(maxBackoff)
+		}
+		all = append(all, shareGroup{r.topic + "-committed-queue", r.inputTopic(), history.Isolated, retries, []string{"share.isolation.level", "read_committed"}})
 	}
 	return all
 }
@@ -45,7 +54,7 @@ func (r *run) shareGroups() (all []shareGroup) {
 func (r *run) prepareShareGroups(ctx context.Context, c *client) error {
 	_, theirs := r.target.(*remote)
 	r.shareLock = min(r.stretch(shortLock), usualLock)
-	return r.until(ctx, startTime, func() error {
+	err := r.until(ctx, startTime, func() error {
 		err := r.create(ctx, c, r.deadLetters().topic, 1, "errors.deadletterqueue.group.enable", "true")
 		if errors.Is(err, kerr.TopicAlreadyExists) {
 			err = nil
@@ -53,6 +62,7 @@ func (r *run) prepareShareGroups(ctx context.Context, c *client) error {
 		for _, g := range r.shareGroups() {
 			if err == nil {
 				err = c.configureGroup(ctx, g.name, append(g.settings, "share.auto.offset.reset", "earliest",
+					"share.delivery.count.limit", fmt.Sprint(g.retries.Limit), "errors.deadletterqueue.copy.record.enable", "true",
 					"share.record.lock.duration.ms", fmt.Sprint(r.shareLock.Milliseconds()), "errors.deadletterqueue.topic.name", r.deadLetters().topic))
 			}
 		}
@@ -66,6 +76,31 @@ func (r *run) prepareShareGroups(ctx context.Context, c *client) error {
 		}
 		return err
 	})
+	if err == nil && r.has.shareGroups {
+		err = r.until(ctx, startTime, func() error { return r.configureBackoff(ctx, c) })
+	}
+	for _, g := range r.shareGroups() {
+		r.hist.Note(history.Event{Op: history.Configure, Group: g.name, Retries: &g.retries})
+	}
+	return err
+}
+
+// configureBackoff also finds out whether the cluster can redrive, which needs the same feature level.
+func (r *run) configureBackoff(ctx context.Context, c *client) error {
+	r.has.retries = true
+	for _, g := range r.shareGroups() {
+		err := c.configureGroup(ctx, g.name, []string{
+			"share.retry.backoff.ms", fmt.Sprint(g.retries.Backoff.Milliseconds()), "share.retry.backoff.max.ms", fmt.Sprint(r.stretch(maxBackoff).Milliseconds()),
+		})
+		if errors.Is(err, kerr.InvalidConfig) {
+			r.Logger.Warn("running without back-off and redrive: the cluster does not support them", "err", err)
+			r.has.retries = false
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *client) configureGroup(ctx context.Context, group string, settings []string) error {
@@ -84,7 +119,7 @@ func (c *client) configureGroup(ctx context.Context, group string, settings []st
 	return err
 }
 
-// drainShareGroup accepts the records that are left, and then reads the group's dead letters.
+// drainShareGroup accepts the records that are left, and those of a final redrive. Then it reads the group's dead letters.
 func (r *run) drainShareGroup(ctx context.Context, g shareGroup) error {
 	w, err := r.newShareWorker("final-worker", g, rand.New(rand.NewPCG(r.Seed, 0)))
 	if err != nil {
@@ -93,12 +128,17 @@ func (r *run) drainShareGroup(ctx context.Context, g shareGroup) error {
 	defer w.close()
 	w.acceptAll = true
 	var ends kadm.ListedOffsets
-	err = r.until(ctx, r.Recovery+r.shareLock, func() (err error) {
-		if ends, err = w.admin().ListEndOffsets(ctx, g.topic); err != nil || ends.Error() != nil {
-			return cmp.Or(err, ends.Error())
-		}
-		return cmp.Or(w.drain(ctx), w.findLag(ctx, ends))
-	})
+	acceptRest := func() error {
+		return r.until(ctx, r.Recovery+r.shareLock+2*g.retries.MaxBackoff, func() (err error) {
+			if ends, err = w.admin().ListEndOffsets(ctx, g.topic); err != nil || ends.Error() != nil {
+				return cmp.Or(err, ends.Error())
+			}
+			return cmp.Or(w.drain(ctx), w.findLag(ctx, ends))
+		})
+	}
+	if err = acceptRest(); err == nil && r.has.retries {
+		err = cmp.Or(r.redriveAll(ctx, g), acceptRest())
+	}
 	w.leave(ctx)
 	if err == nil {
 		err = r.until(ctx, r.Recovery, func() error { return w.readDeadLetters(ctx) })
@@ -150,12 +190,17 @@ func (w *shareWorker) readDeadLetters(ctx context.Context) error {
 	}
 	defer c.close()
 	end, err := c.offset(ctx, p, latest)
+	var letters []history.Event
 	for next := int64(0); err == nil && next < end; err = ctx.Err() {
 		for letter := range c.kafka().PollFetches(ctx).RecordsAll() {
 			next = letter.Offset + 1
 			e := history.Event{Op: history.DeadLetter, Client: w.name}
-			fields := map[string]any{"__dlq.errors.group": &e.Group, "__dlq.errors.topic": &e.Topic, "__dlq.errors.partition": &e.Partition, "__dlq.errors.offset": &e.Offset}
+			fields := map[string]any{
+				"__dlq.errors.group": &e.Group, "__dlq.errors.topic": &e.Topic, "__dlq.errors.partition": &e.Partition, "__dlq.errors.offset": &e.Offset,
+				"__dlq.errors.delivery.count": &e.Count,
+			}
 			for _, h := range letter.Headers {
+				e.Exhausted = e.Exhausted || h.Key == "__dlq.errors.message" && bytes.Contains(h.Value, []byte("delivery count"))
 				if field := fields[h.Key]; field != nil {
 					if _, err := fmt.Sscan(string(h.Value), field); err != nil {
 						return fmt.Errorf("header %s of dead letter %d: %w", h.Key, letter.Offset, err)
@@ -163,9 +208,15 @@ func (w *shareWorker) readDeadLetters(ctx context.Context) error {
 				}
 			}
 			if e.Group == w.group.name {
-				c.hist.Note(e)
+				letters = append(letters, e)
 			}
 		}
 	}
-	return err
+	if err != nil {
+		return err // without notes, because the checker counts letters and the next attempt reads them again
+	}
+	for _, e := range letters {
+		c.hist.Note(e)
+	}
+	return nil
 }

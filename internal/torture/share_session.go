@@ -20,8 +20,13 @@ type shareSession struct {
 	node       int32
 	epoch      int32
 	partitions []int32
-	held       map[int32]map[int64]bool // acquired offsets by partition, and whether they have a record
-	sent       map[int32]int64          // open history.Acknowledge operations by partition
+	held       map[int32]map[int64]heldOffset // by partition
+	sent       map[int32]int64                // open history.Acknowledge operations by partition
+}
+
+type heldOffset struct {
+	delivery  int16
+	hasRecord bool
 }
 
 // fetch acknowledges all held records, and acquires more.
@@ -45,11 +50,11 @@ func (s *shareSession) fetch(ctx context.Context) (err error) {
 		req.Topics = append(req.Topics, topic)
 	}
 	id := w.hist.Begin(history.Event{Op: history.Acquire, Client: w.name, Group: w.group.name, Topic: w.group.topic, Via: w.group.via, Node: s.node})
-	acquired := map[int32][]history.Run{}
+	acquired, deliveries := map[int32][]history.Run{}, map[int32][]int16{}
 	defer func() {
 		s.endUnanswered(err)
 		e := ended(err)
-		e.Acquired = acquired
+		e.Acquired, e.Deliveries = acquired, deliveries
 		w.hist.End(id, e)
 	}()
 	answer, err := w.ask(ctx, s.node, req)
@@ -61,33 +66,33 @@ func (s *shareSession) fetch(ctx context.Context) (err error) {
 		for _, p := range t.Partitions {
 			s.endAcks(p.Partition, cmp.Or(resp.ErrorCode, p.AcknowledgeErrorCode))
 			if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); len(p.AcquiredRecords) > 0 {
-				acquired[p.Partition] = s.hold(p)
+				acquired[p.Partition], deliveries[p.Partition] = s.hold(p)
 			}
 		}
 	}
 	return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
 }
 
-// hold notes a partition's acquired offsets, and returns their records.
-func (s *shareSession) hold(p kmsg.ShareFetchResponseTopicPartition) []history.Run {
-	held := map[int64]bool{}
+// hold notes a partition's acquired offsets, and returns their records and the delivery count of each.
+func (s *shareSession) hold(p kmsg.ShareFetchResponseTopicPartition) (_ []history.Run, counts []int16) {
+	held := map[int64]heldOffset{}
 	s.held[p.Partition] = held
 	for _, r := range p.AcquiredRecords {
 		for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
-			held[offset] = false
+			held[offset] = heldOffset{delivery: r.DeliveryCount}
 		}
 	}
 	batches, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
 	var records []*kgo.Record
 	for _, r := range batches.Records {
-		if _, ok := held[r.Offset]; ok {
-			held[r.Offset], records = true, append(records, r)
+		if h, ok := held[r.Offset]; ok {
+			held[r.Offset], records, counts = heldOffset{h.delivery, true}, append(records, r), append(counts, h.delivery)
 		}
 	}
 	if batches.Err != nil {
-		return append(runs(records), damaged(next, batches.Err))
+		return append(runs(records), damaged(next, batches.Err)), counts
 	}
-	return runs(records)
+	return runs(records), counts
 }
 
 // acknowledge acknowledges all held records, and may renew some.
@@ -124,11 +129,12 @@ func (s *shareSession) beginAcks(partition int32, renew bool) (batches []ackBatc
 	for _, offset := range slices.Sorted(maps.Keys(held)) {
 		var kind kgo.AckStatus // a gap
 		switch choice := w.rnd.IntN(20); {
-		case !held[offset]:
+		case !held[offset].hasRecord:
 		case choice == 0 && !w.acceptAll:
 			kind, acks.Reject = kgo.AckReject, append(acks.Reject, offset)
-		case choice < 3 && !w.acceptAll:
+		case (choice < 3 || offset%32 == 0 && choice < 18) && !w.acceptAll: // some records keep failing, and reach the limit
 			kind, acks.Release = kgo.AckRelease, append(acks.Release, offset)
+			acks.Deliveries = append(acks.Deliveries, held[offset].delivery)
 		case choice < 10 && renew:
 			kind, acks.Renew = kgo.AckRenew, append(acks.Renew, offset)
 		default:

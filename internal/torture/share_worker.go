@@ -110,7 +110,7 @@ func (w *shareWorker) prepare(ctx context.Context) error {
 		for _, p := range t.Partitions {
 			i := slices.IndexFunc(w.sessions, func(s *shareSession) bool { return s.node == p.Leader })
 			if i < 0 { // also for partitions without a leader: that session fails, which repeats the search
-				i, w.sessions = len(w.sessions), append(w.sessions, &shareSession{w: w, node: p.Leader, held: map[int32]map[int64]bool{}, sent: map[int32]int64{}})
+				i, w.sessions = len(w.sessions), append(w.sessions, &shareSession{w: w, node: p.Leader, held: map[int32]map[int64]heldOffset{}, sent: map[int32]int64{}})
 			}
 			w.sessions[i].partitions = append(w.sessions[i].partitions, p.Partition)
 		}

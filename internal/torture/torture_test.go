@@ -47,7 +47,7 @@ func TestTortureInProcess(t *testing.T) {
 	}
 	for _, kind := range []string{"produce ok", "produce failed", "read ok", "commit ok", "committed ok", "bounds ok", "recover ok", "verify ok",
 		"transaction ok", "transaction failed", "write-offset ok", "read-committed ok", "stable-offset ok", "own ok",
-		"share-fetch ok", "share-acknowledge ok", "dead-letter ok", "share-drained ok"} {
+		"share-fetch ok", "share-acknowledge ok", "dead-letter ok", "share-redrive ok", "share-redrive-all ok", "share-drained ok"} {
 		if report.Operations[kind] == 0 {
 			t.Errorf("no %q among %v", kind, report.Operations)
 		}

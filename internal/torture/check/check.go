@@ -55,17 +55,18 @@ const maxListed = 100
 
 // Checker takes a history, event by event, in order. It is for one goroutine.
 type Checker struct {
-	report  Report
-	clients map[string]*client
-	parts   map[key]*part
-	dropped map[string]bool // topics whose deletion has begun
-	groups  map[groupKey]*committed
-	open    map[int64]*pending
-	watches map[string]*watch    // by client
-	faulted bool                 // a fault has begun
-	tenures map[string][]*tenure // by group
-	txns    transactions
-	queues  map[queueKey]*queue
+	report      Report
+	clients     map[string]*client
+	parts       map[key]*part
+	dropped     map[string]bool // topics whose deletion has begun
+	groups      map[groupKey]*committed
+	open        map[int64]*pending
+	watches     map[string]*watch    // by client
+	faulted     bool                 // a fault has begun
+	tenures     map[string][]*tenure // by group
+	txns        transactions
+	queues      map[queueKey]*queue
+	shareGroups map[string]*shareGroup
 	// acquiring has, for each open history.Acquire, the records that were first confirmed since it began.
 	acquiring map[int64]map[queued]bool
 }
@@ -98,7 +99,7 @@ func New() *Checker {
 		clients: make(map[string]*client), parts: make(map[key]*part), dropped: make(map[string]bool),
 		groups: make(map[groupKey]*committed), open: make(map[int64]*pending), watches: make(map[string]*watch),
 		tenures: make(map[string][]*tenure), txns: newTransactions(),
-		queues: make(map[queueKey]*queue), acquiring: make(map[int64]map[queued]bool),
+		queues: make(map[queueKey]*queue), acquiring: make(map[int64]map[queued]bool), shareGroups: make(map[string]*shareGroup),
 	}
 }
 
@@ -160,6 +161,8 @@ func (c *Checker) begin(e history.Event) {
 			c.beginOwn(op)
 		case history.Acquire:
 			c.acquiring[e.ID] = make(map[queued]bool)
+		case history.Redrive:
+			c.beginRedrive(op)
 		}
 	}
 	if e.Op == history.Commit || e.Op == history.Committed {

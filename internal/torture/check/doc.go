@@ -75,4 +75,10 @@
 //     that was not refused. Only a request to delete the record excuses it.
 //   - No fetch acquires a record whose acceptance or rejection was confirmed before the fetch began.
 //   - A group with read_committed gets no record of an aborted or open transaction.
+//   - No delivery count exceeds the limit, and only a record at the limit is exhausted.
+//   - After a confirmed release, a record's count is higher and its back-off has passed. Other
+//     deliveries need not count, because a failover forgets them.
+//   - A request to redrive a record excuses one return of a finished record, or one fall of its count.
+//     A record returns at most once for each of its dead letters.
+//   - A redriven record is accepted or gets another letter, and the final redrive omits none.
 package check

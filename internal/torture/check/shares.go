@@ -17,12 +17,16 @@ type Shares struct {
 	Rejected    int `json:"rejected"`
 	Renewed     int `json:"renewed"`
 	DeadLetters int `json:"dead_letters"`
+	Exhausted   int `json:"exhausted"`  // among DeadLetters
+	BackedOff   int `json:"backed_off"` // deliveries whose back-off was checked
+	Redriven    int `json:"redriven"`
 }
 
 // offsetSet has a bit for each offset.
 type offsetSet map[int64]uint64
 
 func (s offsetSet) add(offset int64)      { s[offset>>6] |= 1 << (offset & 63) }
+func (s offsetSet) remove(offset int64)   { s[offset>>6] &^= 1 << (offset & 63) }
 func (s offsetSet) has(offset int64) bool { return s[offset>>6]&(1<<(offset&63)) != 0 }
 
 func (s offsetSet) sorted() (all []int64) {
@@ -42,8 +46,29 @@ type queueKey struct {
 // queue is a share group's progress in a partition.
 type queue struct {
 	confirmed offsetSet // accepted or rejected, with a confirmation
-	handled   offsetSet // dead-lettered, or accepted in a request that may have taken effect
+	accepted  offsetSet // in a request that may have taken effect
+	group     *shareGroup
+	releases  map[int64]release // the last confirmed one of each unfinished record
+	failures  map[int64]*failure
 	drained   bool
+}
+
+func (q *queue) handled(offset int64) bool {
+	f := q.failures[offset]
+	return q.accepted.has(offset) || f != nil && f.letters > 0
+}
+
+// shareGroup is what a group's queues have in common.
+type shareGroup struct {
+	retries     *history.Retries // nil in older histories
+	redrivenAll int64            // the event at which a successful history.RedriveAll began, or 0
+}
+
+func (c *Checker) shareGroup(name string) *shareGroup {
+	if c.shareGroups[name] == nil {
+		c.shareGroups[name] = new(shareGroup)
+	}
+	return c.shareGroups[name]
 }
 
 type queued struct {
@@ -54,7 +79,7 @@ type queued struct {
 func (c *Checker) queue(op *pending) *queue {
 	k := queueKey{key{op.Topic, op.Partition}, op.Group}
 	if c.queues[k] == nil {
-		c.queues[k] = &queue{confirmed: offsetSet{}, handled: offsetSet{}}
+		c.queues[k] = &queue{confirmed: offsetSet{}, accepted: offsetSet{}, group: c.shareGroup(op.Group), releases: map[int64]release{}, failures: map[int64]*failure{}}
 	}
 	if c.report.Shares == nil {
 		c.report.Shares = new(Shares)
@@ -65,31 +90,44 @@ func (c *Checker) queue(op *pending) *queue {
 // endShared takes the end of any operation.
 func (c *Checker) endShared(op *pending, e history.Event) {
 	switch op.Op {
+	case history.Configure:
+		c.shareGroup(op.Group).retries = op.Retries
 	case history.Acquire:
 		for _, op.Partition = range slices.Sorted(maps.Keys(e.Acquired)) {
-			c.acquired(op, e.T, e.Acquired[op.Partition])
+			c.acquired(op, e.T, e.Acquired[op.Partition], e.Deliveries[op.Partition])
 		}
 		delete(c.acquiring, op.ID)
 	case history.Acknowledge:
 		if op.Acks != nil && e.Is != history.Failed {
-			c.acknowledged(c.queue(op), op.Acks, e.Is == history.OK)
+			c.acknowledged(op, e.Is == history.OK)
 		}
 	case history.DeadLetter:
-		c.queue(op).handled.add(op.Offset)
-		c.report.Shares.DeadLetters++
+		c.deadLetter(op)
+	case history.Redrive:
+		if e.Is == history.OK {
+			c.redriven(op)
+		}
+	case history.RedriveAll:
+		if e.Is == history.OK {
+			c.shareGroup(op.Group).redrivenAll = op.event
+		}
 	case history.Drained:
 		c.drained(op)
 	}
 }
 
-func (c *Checker) acquired(op *pending, t int64, runs []history.Run) {
+func (c *Checker) acquired(op *pending, t int64, runs []history.Run, counts []int16) {
 	q := c.queue(op)
 	for _, run := range runs {
 		c.report.Shares.Acquired += len(run.Records)
 		for i, rec := range run.Records {
 			offset := run.At + int64(i)
-			if q.confirmed.has(offset) && !c.acquiring[op.ID][queued{q, offset}] {
+			if q.confirmed.has(offset) && !c.acquiring[op.ID][queued{q, offset}] && !c.revive(q, offset) {
 				c.violate("delivered-again", op, t, offset, "offset %d was acquired, though its acknowledgement was confirmed before the fetch began", offset)
+			}
+			if len(counts) > 0 { // older histories have none
+				c.delivered(q, op, t, offset, counts[0])
+				counts = counts[1:]
 			}
 			if op.Via == history.Isolated {
 				c.shown(c.txnLog(op.Topic, op.Partition), op, t, offset, rec)
@@ -100,14 +138,23 @@ func (c *Checker) acquired(op *pending, t int64, runs []history.Run) {
 	}
 }
 
-func (c *Checker) acknowledged(q *queue, acks *history.Acks, confirmed bool) {
+func (c *Checker) acknowledged(op *pending, confirmed bool) {
+	q, acks := c.queue(op), op.Acks
 	for _, offset := range acks.Accept {
-		q.handled.add(offset)
+		q.accepted.add(offset)
+		if f := q.failures[offset]; f != nil {
+			f.acceptedAt = c.report.Events
+		}
 	}
 	if !confirmed {
 		return
 	}
-	for _, offset := range slices.DeleteFunc(slices.Concat(acks.Accept, acks.Reject), q.confirmed.has) {
+	c.released(q, op)
+	for _, offset := range slices.Concat(acks.Accept, acks.Reject) {
+		if q.confirmed.has(offset) || q.revivedDuring(op, offset) {
+			continue
+		}
+		delete(q.releases, offset)
 		q.confirmed.add(offset)
 		for _, meanwhile := range c.acquiring {
 			meanwhile[queued{q, offset}] = true
@@ -124,6 +171,7 @@ func (c *Checker) acknowledged(q *queue, acks *history.Acks, confirmed bool) {
 func (c *Checker) drained(op *pending) {
 	q, p := c.queue(op), c.part(op.Topic, op.Partition)
 	q.drained = true
+	c.judgeRedrives(q, op, p.startCeil)
 	var left []int64
 	if l := c.txns.logs[p.key]; l != nil {
 		left = l.visible.sorted()
@@ -133,7 +181,7 @@ func (c *Checker) drained(op *pending) {
 			left = append(left, int64(offset))
 		}
 	}
-	if left = slices.DeleteFunc(left, func(offset int64) bool { return offset < p.startCeil || q.handled.has(offset) }); len(left) > 0 {
+	if left = slices.DeleteFunc(left, func(offset int64) bool { return offset < p.startCeil || q.handled(offset) }); len(left) > 0 {
 		c.violate("not-delivered", op, op.T, left[0], "%d records were neither accepted nor dead-lettered, the first at offset %d", len(left), left[0])
 	}
 }

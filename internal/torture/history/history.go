@@ -151,6 +151,11 @@ type Event struct {
 
 	Acks     *Acks           `json:"acks,omitempty"`
 	Acquired map[int32][]Run `json:"acquired,omitempty"` // by partition
+	// Deliveries has the delivery count of each record in Acquired.
+	Deliveries map[int32][]int16 `json:"deliveries,omitempty"`
+	Retries    *Retries          `json:"retries,omitempty"`
+	Offsets    []int64           `json:"offsets,omitempty"`
+	Exhausted  bool              `json:"exhausted,omitempty"`
 }
 
 // Run is records at consecutive offsets of one leader epoch.

@@ -1,14 +1,23 @@
 package history
 
+import "time"
+
 // Kinds of operations of a share Group, which begins at the log start and has a dead-letter topic.
 const (
+	// Configure notes the group's Retries, before its first fetch.
+	Configure Kind = "share-configure"
 	// Acquire fetches from some partitions of Topic; at the end, Acquired. It is Via Isolated on a
 	// topic of transactions.
 	Acquire Kind = "share-fetch"
 	// Acknowledge sends Acks for a partition.
 	Acknowledge Kind = "share-acknowledge"
-	// DeadLetter notes that the dead-letter topic has a letter for Offset.
+	// DeadLetter notes that the dead-letter topic has a letter for Offset, which was rejected or
+	// Exhausted in delivery number Count.
 	DeadLetter Kind = "dead-letter"
+	// Redrive gives Offsets of a partition back to the group. If its outcome is unknown, it may do so at any later time.
+	Redrive Kind = "share-redrive"
+	// RedriveAll spans the attempts to give back all dead letters of a group that has no other records left.
+	RedriveAll Kind = "share-redrive-all"
 	// Drained notes that the group has reached a partition's end, and all its dead letters are noted.
 	Drained Kind = "share-drained"
 )
@@ -22,4 +31,13 @@ type Acks struct {
 	Release []int64 `json:"release,omitempty"`
 	Reject  []int64 `json:"reject,omitempty"`
 	Renew   []int64 `json:"renew,omitempty"`
+	// Deliveries has the delivery count of each offset in Release.
+	Deliveries []int16 `json:"deliveries,omitempty"`
+}
+
+// Retries are a share group's delivery limit and back-off.
+type Retries struct {
+	Limit      int16         `json:"limit"`
+	Backoff    time.Duration `json:"backoff,omitempty"`
+	MaxBackoff time.Duration `json:"max_backoff,omitempty"`
 }

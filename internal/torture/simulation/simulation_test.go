@@ -47,6 +47,9 @@ func TestSimulation(t *testing.T) {
 			actions["shares: records rejected"] += s.Rejected
 			actions["shares: records renewed"] += s.Renewed
 			actions["shares: dead letters"] += s.DeadLetters
+			actions["shares: records exhausted"] += s.Exhausted
+			actions["shares: deliveries after a back-off"] += s.BackedOff
+			actions["shares: records redriven"] += s.Redriven
 		}
 		if t := report.Tiering; t != nil {
 			actions["tiering: segments uploaded"] += t.Uploaded
