@@ -57,6 +57,8 @@ type Manifest struct {
 	Groups    []Group    `json:"groups"`
 	// ShareConfigs are the settings of share groups without a start offset, by name. Older releases ignore them.
 	ShareConfigs map[string]map[string]string `json:"share_configs,omitempty"`
+	// ShareAuthors has cluster.GroupConfig.Authors by group. Older releases ignore them.
+	ShareAuthors map[string]map[string]string `json:"share_authors,omitempty"`
 	// Security is CreateOptions.Security. A plan does not have it.
 	Security json.RawMessage `json:"security,omitempty"`
 }
@@ -100,6 +102,7 @@ type Partition struct {
 }
 
 // Group is a consumer group with what it has committed, or a share group with its start offsets.
+// The Metadata of those may be a share.Finished, which older releases ignore.
 type Group struct {
 	Group   string   `json:"group"`
 	Offsets []Offset `json:"offsets"`

@@ -90,6 +90,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 		if err := r.commit(ctx, g); err != nil {
 			return done, err
 		}
+		r.checkFinished(ctx, g)
 		if err := r.configureGroup(ctx, g); err != nil {
 			return done, fmt.Errorf("restore the settings of group %s: %w", g.Group, err)
 		}
@@ -215,7 +216,7 @@ func (r *restorer) groups() (all []Group) {
 		for _, o := range g.Offsets {
 			if t, ok := into[o.Topic]; ok {
 				if o.Topic = t.into; g.Share && int(o.Partition) < len(t.Partitions) {
-					o.Offset = max(o.Offset, t.Partitions[o.Partition].Start) // as the partition would
+					o = o.within(t.Partitions[o.Partition])
 				}
 				mine.Offsets = append(mine.Offsets, o)
 			}

@@ -11,8 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 func shareGroupsOf(groups []Group) []Group {
@@ -36,6 +38,16 @@ func (m *Manifest) keepShareGroups(earlier *Manifest) {
 	}
 }
 
+func (m *Manifest) keepAuthors(group string, c clientutil.GroupConfig) {
+	if len(c.Authors) == 0 {
+		return
+	}
+	if m.ShareAuthors == nil {
+		m.ShareAuthors = map[string]map[string]string{}
+	}
+	m.ShareAuthors[group] = c.Authors
+}
+
 func namesOf(groups []Group) (names []string) {
 	for _, g := range groups {
 		names = append(names, g.Group)
@@ -48,7 +60,7 @@ func namesOf(groups []Group) (names []string) {
 func (s *source) shareOffsets(ctx context.Context, groups []string, topics map[string]int, leaderWait time.Duration) (map[string]clientutil.GroupOffsets, error) {
 	all, left, until := map[string]clientutil.GroupOffsets{}, slices.Clone(groups), time.Now().Add(min(leaderWait, patience/2))
 	return all, retry(ctx, func() (err error) {
-		maps.Copy(all, clientutil.ShareOffsets(ctx, s.adm, left))
+		maps.Copy(all, clientutil.ShareProgress(ctx, s.client, left))
 		left = slices.DeleteFunc(left, func(name string) bool {
 			failed := all[name].Err
 			for _, o := range all[name].At.Sorted() {
@@ -98,13 +110,17 @@ func (c *creator) shareGroups(ctx context.Context, m *Manifest, names []string, 
 				o.At = c.earlierStart(m, name, o.Topic, o.Partition)
 				c.opts.Note(fmt.Sprintf("the start offset of share group %s in %s/%d cannot be read, so a restore delivers from offset %d: %v", name, o.Topic, o.Partition, o.At, o.Err))
 			}
+			if share.Finished(o.Metadata) == share.Below(o.At) {
+				o.Metadata = ""
+			}
 			if o.At >= 0 {
-				g.Offsets = append(g.Offsets, Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.At})
+				g.Offsets = append(g.Offsets, Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata})
 			}
 		}
 		if len(g.Offsets) == 0 {
 			continue
 		}
+		m.keepAuthors(name, configs[name])
 		if m.Groups = append(m.Groups, g); configs[name].Err != nil {
 			c.opts.Note(fmt.Sprintf("the settings of share group %s, such as its dead-letter topic, are left out: the user needs describe-configs on the group", name))
 		}
@@ -133,6 +149,7 @@ func (c *creator) shareConfigs(ctx context.Context, m *Manifest, listed []string
 	for name, g := range configs {
 		if maps.DeleteFunc(g.Own, func(setting, _ string) bool { return !config.ForShares(setting) }); len(g.Own) > 0 {
 			m.ShareConfigs[name] = g.Own
+			m.keepAuthors(name, g)
 		}
 	}
 	if len(m.ShareConfigs) == 0 {
@@ -159,6 +176,27 @@ func (c *creator) earlierStart(m *Manifest, group, topic string, index int32) in
 		}
 	}
 	return 0
+}
+
+// within returns a share group's offset as a restored partition stores it. Offsets after the partition's end will
+// belong to other records, so they are not finished.
+func (o Offset) within(p Partition) Offset {
+	g := share.Finished(o.Metadata).Intersect(share.Below(p.End)).From(max(o.Offset, p.Start))
+	if o.Offset, o.Metadata = g.Start, ""; len(g.Ranges) > 0 {
+		o.Metadata = string(g.Finished())
+	}
+	return o
+}
+
+// checkFinished reports if the cluster has taken only the start offsets of a share group.
+func (r *restorer) checkFinished(ctx context.Context, g Group) {
+	if !g.Share || !slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Metadata != "" }) {
+		return
+	}
+	stored := clientutil.ShareProgress(ctx, r.src.client, []string{g.Group})[g.Group].At
+	if slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Metadata != "" && o.Metadata != stored[o.Topic][o.Partition].Metadata }) {
+		r.opts.Note(fmt.Sprintf("share group %s may get finished records again: the cluster does not confirm the acknowledgements above its start offsets, which need feature level %d and free memory", g.Group, featurelevel.Queues))
+	}
 }
 
 // checkGroupTypes refuses a group whose name belongs to the other kind of group in the cluster.
@@ -210,7 +248,7 @@ func (r *restorer) configureGroup(ctx context.Context, g Group) error {
 	}
 	alter := func(values map[string]*string) error {
 		return retry(ctx, func() error {
-			return clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}.Alter(ctx, r.src.client, values, false)
+			return clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}.AlterFor(ctx, r.src.client, values, r.m.ShareAuthors[g.Group], false)
 		})
 	}
 	if err := alter(values); !final(err) { // some settings are only valid together

@@ -8,8 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -56,5 +61,52 @@ func TestRecreatedTopicLosesItsStartOffsets(t *testing.T) {
 	m := Manifest{Topics: []Topic{{Name: "a", ID: "1"}, {Name: "b", ID: "3"}}}
 	if m.keepShareGroups(&earlier); !reflect.DeepEqual(m.Groups, []Group{{Group: "both", Share: true, Offsets: []Offset{{Topic: "a"}}}}) {
 		t.Errorf("%+v", m.Groups)
+	}
+}
+
+func finished(start, first, end int64) string {
+	return string((&share.Group{Start: start, Ranges: share.Ranges{{First: first, End: end, Status: share.Done}}}).Finished())
+}
+
+func TestFinishedOffsetsStayWithinThePartition(t *testing.T) {
+	f := func(start, end, wantStart int64, want string) {
+		t.Helper()
+		if got := (Offset{Offset: 1, Metadata: finished(1, 3, 6)}).within(Partition{Start: start, End: end}); got != (Offset{Offset: wantStart, Metadata: want}) {
+			t.Errorf("got %+v", got)
+		}
+	}
+	f(0, 9, 1, finished(1, 3, 6))
+	f(2, 5, 2, finished(2, 3, 5))
+	f(0, 3, 1, "")
+	f(4, 9, 6, "")
+}
+
+func TestRestoreKeepsAcknowledgementsAndAuthors(t *testing.T) {
+	t.Parallel()
+	ctx, from, into, place := t.Context(), start(t).Client(), start(t), tempPlace(t)
+	expect.That(kadm.NewClient(from).CreateTopic(ctx, 1, 1, nil, "t")).Is(t, expect.Any, nil)
+	for range 5 {
+		expect.NoError(t, from.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
+	}
+	want, author := finished(1, 2, 4), (&auth.Caller{Principal: "User:alice"}).Author()
+	testwait.For(t, "the share group", func() error {
+		return clientutil.SetShareOffsets(ctx, from, "q", kadm.Offsets{"t": {0: {At: 1, Metadata: want}}})
+	})
+	groups, settings := []string{"q", "unstarted"}, map[string]*string{config.ShareBackoff: new("500"), config.DeadLetterCopy: new("true")}
+	for _, name := range groups {
+		group := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: name}
+		expect.NoError(t, group.AlterFor(ctx, from, settings, map[string]string{config.DeadLetterCopy: author}, false))
+	}
+	m, err := Create(ctx, place, from, CreateOptions{})
+	expect.NoError(t, err)
+	client := into.Client()
+	expect.That(Restore(ctx, place, m, client, caller(into), RestoreOptions{Work: Work{Note: func(note string) { t.Error(note) }}})).Is(t, expect.Any, nil)
+	if got := clientutil.ShareProgress(ctx, client, groups)["q"]; got.At["t"][0].Metadata != want {
+		t.Errorf("restored %+v", got)
+	}
+	for name, c := range clientutil.GroupConfigs(ctx, client, groups) {
+		if c.Own[config.ShareBackoff] != "500" || c.Authors[config.DeadLetterCopy] != author {
+			t.Errorf("%s has %v by %v: %v", name, c.Own, c.Authors, c.Err)
+		}
 	}
 }

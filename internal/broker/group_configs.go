@@ -22,7 +22,9 @@ func (b *Broker) ConfiguredGroups() []string {
 func (b *Broker) groupEntries(v *cluster.View, group string) (entries []config.Entry) {
 	brokers := b.configs(v)
 	for _, name := range config.GroupNames() {
-		entries = append(entries, brokers.Group(v.GroupConfigs[group].Config, name).Normal())
+		e := brokers.Group(v.GroupConfigs[group].Config, name).Normal()
+		e.Author = v.GroupConfigs[group].Authors[name]
+		entries = append(entries, e)
 	}
 	return entries
 }
@@ -45,7 +47,7 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 		_, err := alter(v.GroupConfigs[c.Resource.Name].Config)
 		return b.alterError(err)
 	}
-	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, c.Ops, alter)
+	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, c.Ops, c.Authors, alter)
 	forShares := slices.ContainsFunc(c.Ops, func(op config.Op) bool { return config.ForShares(op.Name) })
 	if err != nil || !forShares || v.Level.Level < featurelevel.ShareGroups {
 		b.Store.CatchUp(ctx, rev)

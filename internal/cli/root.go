@@ -23,6 +23,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/kubecmd"
 	"github.com/raftsman/raftsman/internal/cli/mirrorcmd"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cli/profilecmd"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
@@ -43,7 +44,7 @@ func Main(version string) int {
 func run(ctx context.Context, args []string) int {
 	err := executeArgs(ctx, newRoot(), args)
 	if err != nil && !exitcode.Silent(err) {
-		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", textio.PrintableLines(err.Error()))
+		cmdutil.FlushLogTo(output.Interruptible(ctx, os.Stderr), cmdutil.ExitFlushTimeout, "raftsman:", textio.PrintableLines(err.Error()))
 	} else {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout)
 	}

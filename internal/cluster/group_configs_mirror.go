@@ -36,6 +36,11 @@ func (c GroupConfig) Split(mirror string) (local, copied map[string]string) {
 func (c GroupConfig) Following(mirror string, copied map[string]string) GroupConfig {
 	c.Config, _ = c.Split(mirror)
 	maps.Copy(c.Config, copied)
+	for name := range c.Authors {
+		if c.Config[name] == "" {
+			c.SetAuthor(name, "")
+		}
+	}
 	if c.Copied = (CopiedSettings{}); len(copied) > 0 {
 		c.Copied = CopiedSettings{mirror, copied}
 	}

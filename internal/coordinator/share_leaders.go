@@ -43,6 +43,10 @@ type shareItem struct {
 
 	Redrive []byte `json:"redrive,omitempty"`
 
+	// Earlier releases ignore these.
+	Finished     share.Finished `json:"finished,omitempty"`
+	AsksFinished bool           `json:"asks_finished,omitempty"`
+
 	of *group.SharePartition
 }
 
@@ -81,7 +85,7 @@ func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
 	defer cancel()
 	left := make([]shareItem, len(job.Partitions))
 	for i, p := range job.Partitions {
-		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, &job.Partitions[i]}
+		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &job.Partitions[i]}
 		left[i].of.Result = shareResult(ErrNoAnswer)
 	}
 	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
@@ -143,9 +147,12 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 			})
 		case item.Op != 0:
 			change := share.Change{Op: item.Op, Group: q.Group, Epoch: item.Epoch, Start: item.Start}
+			if item.Op == share.Reset {
+				change.Ranges = item.Finished.Ranges()
+			}
 			commitShare(p.Shares(), change, func(err error) { results <- result{i, shareResult(err)} })
 		default:
-			queries[p.Group()] = append(queries[p.Group()], func() { results <- result{i, s.query(p, q, item.Report, began)} })
+			queries[p.Group()] = append(queries[p.Group()], func() { results <- result{i, s.query(p, q, item, began)} })
 		}
 	}
 	for _, list := range queries {
@@ -156,9 +163,11 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 		})
 	}
 	a.Results = slices.Repeat([]group.ShareResult{shareResult(ErrNoAnswer)}, len(q.Items))
+	room := share.MaxFinished
 	for range q.Items {
 		select {
 		case r := <-results:
+			r.Finished = r.Finished.Within(&room, r.Start)
 			a.Results[r.index] = r.ShareResult
 		case <-ctx.Done():
 			return a
@@ -177,7 +186,7 @@ func commitShare(shares partition.Shares, c share.Change, done func(error)) {
 }
 
 // query always confirms the leadership before it reports that a group has no state.
-func (s *shareLeaders) query(p *partition.Partition, q shareQuestion, report bool, began time.Time) group.ShareResult {
+func (s *shareLeaders) query(p *partition.Partition, q shareQuestion, item shareItem, began time.Time) group.ShareResult {
 	shares := p.Shares()
 	state, o, leading := shares.State()
 	g := state.Group(q.Group)
@@ -188,8 +197,11 @@ func (s *shareLeaders) query(p *partition.Partition, q shareQuestion, report boo
 		return group.ShareResult{}
 	}
 	r := group.ShareResult{Found: true, Archiving: len(g.Archiving()) > 0, Start: g.Start, Lag: g.Lag(o.HighWatermark), LeaderEpoch: o.Epoch}
-	if report {
+	if item.Report {
 		r.Report = s.g.ShareReport(p, g)
+	}
+	if item.AsksFinished {
+		r.Finished = g.Finished()
 	}
 	return r
 }

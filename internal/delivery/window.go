@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // A window has one group's locks in one partition.
@@ -150,8 +151,17 @@ func (w *window) begin(s share.Settings) {
 	case s.Earliest:
 		w.beginAt(o.Start)
 	default:
-		w.beginAt(o.HighWatermark)
+		w.beginAt(w.firstFetch(g, o).End)
 	}
+}
+
+// firstFetch returns the moment to which share.auto.offset.reset refers. That is the present, unless the partition
+// may have lost an earlier fetch in a recovery. Such a fetch cannot have come before the group joined.
+func (w *window) firstFetch(g *share.Group, o partition.Offsets) share.Joined {
+	if g != nil && g.Joined != nil && uint64(o.Epoch) >= g.Joined.Term+replication.TermGap {
+		return *g.Joined
+	}
+	return share.Joined{End: o.HighWatermark, Time: w.opts.Now().UnixMilli()}
 }
 
 func (w *window) beginAt(offset int64) {
@@ -161,8 +171,9 @@ func (w *window) beginAt(offset int64) {
 func (w *window) beginByDuration(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	before, _ := w.p.Offsets()
-	switch offset, _, _, found, err := w.p.OffsetForTimestamp(ctx, max(w.opts.Now().Add(-w.opts.Settings(w.group).ResetAge).UnixMilli(), 0)); {
+	g, before, _ := stateOf(w.p, w.group) // the search or the commit fails likewise
+	since := w.firstFetch(g, before).Time - w.opts.Settings(w.group).ResetAge.Milliseconds()
+	switch offset, _, _, found, err := w.p.OffsetForTimestamp(ctx, max(since, 0)); {
 	case err != nil:
 		w.beginning.Store(false) // the next fetch tries again
 	case found:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -58,6 +59,7 @@ func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Desc
 	}
 	c.Source, c.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Def.Type)
 	c.IsDefault = e.Source == config.Default
+	clientutil.SetAuthor(&c.UnknownTags, e.Author)
 	if req.IncludeSynonyms {
 		for i := range e.Synonyms {
 			v := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()

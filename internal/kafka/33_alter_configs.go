@@ -48,7 +48,7 @@ func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterC
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)
 		}
 		if err == nil {
-			err = s.authorizeDeadLetters(x, change)
+			err = s.authorizeDeadLetters(x, &change)
 		}
 		if err == nil {
 			rs.add(i, change)

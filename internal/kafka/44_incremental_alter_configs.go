@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -38,11 +39,14 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 			err = s.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
 		}
 		change := ConfigChange{Change: config.Change{Ops: ops}}
+		for _, c := range r.Configs {
+			change.Authors = clientutil.AddAuthor(change.Authors, c.Name, &c.UnknownTags)
+		}
 		if err == nil {
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)
 		}
 		if err == nil {
-			err = s.authorizeDeadLetters(x, change)
+			err = s.authorizeDeadLetters(x, &change)
 		}
 		if err == nil {
 			rs.add(i, change)

@@ -21,7 +21,7 @@ import (
 // A tagged field asks for more: see clientutil.AddShareReports.
 
 func (s *Server) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
-	whole := make(once[string])
+	whole, detailed := make(once[string]), make(once[string])
 	groups := slices.DeleteFunc(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 		return g.Topics == nil && !whole.first(g.GroupID)
 	})
@@ -31,10 +31,11 @@ func (s *Server) describeShareGroupOffsets(_ context.Context, x *exchange, req *
 	for i, g := range groups {
 		c := s.newShareOffsetsCall(x, req, g.GroupID)
 		c.req.All, c.req.Report = g.Topics == nil, clientutil.WantsShareReports(&g)
+		c.req.AsksFinished = clientutil.AsksFinished(&g) && detailed.first(g.GroupID)
 		for _, t := range g.Topics {
 			add := c.topic(t.Topic)
 			for _, index := range t.Partitions {
-				add(index, 0)
+				add(index, 0, "")
 			}
 		}
 		c.send(func(got *group.ShareOffsetsResponse) {
@@ -69,6 +70,7 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 		if r := c.results[topicPartition{t.Topic, index}]; r.Found {
 			p.StartOffset, p.Lag, p.LeaderEpoch = r.Start, r.Lag, r.LeaderEpoch
 			clientutil.SetShareReport(&p, r.Report)
+			clientutil.SetFinished(&p.UnknownTags, r.Finished.Within(&c.room, r.Start))
 		} else if r.Code != kerr.UnknownTopicOrPartition.Code {
 			p.ErrorCode, p.ErrorMessage = r.Code, shareResultMessage(r)
 		}

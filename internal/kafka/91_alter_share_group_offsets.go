@@ -12,7 +12,7 @@ import (
 // AlterShareGroupOffsets (key 91), version 0 (KIP-932)
 //
 // The group is created if it is missing, and must have no members. Each partition forgets its deliveries.
-// After offset -1, share.auto.offset.reset applies again.
+// After offset -1, share.auto.offset.reset applies again. A restore adds the finished offsets in a tagged field.
 
 func (s *Server) alterShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 	if clientutil.IsRedrive(req) {
@@ -23,7 +23,7 @@ func (s *Server) alterShareGroupOffsets(_ context.Context, x *exchange, req *kms
 	for _, t := range req.Topics {
 		add := c.topic(t.Topic)
 		for _, p := range t.Partitions {
-			add(p.Partition, p.StartOffset)
+			add(p.Partition, p.StartOffset, clientutil.FinishedOf(&p.UnknownTags))
 		}
 	}
 	c.send(func(got *group.ShareOffsetsResponse) {

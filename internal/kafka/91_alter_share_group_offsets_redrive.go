@@ -35,7 +35,7 @@ func (s *Server) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 			x.reply(clientutil.RedriveResponse(result.State))
 		}
 	}
-	if c.topic(r.Topic)(r.Partition, 0); len(c.req.Partitions) > 0 {
+	if c.topic(r.Topic)(r.Partition, 0, ""); len(c.req.Partitions) > 0 {
 		c.req.Partitions[0].Op, c.req.Partitions[0].Redrive = share.Redrive, r.Change
 	} else if c.refused == nil { // the partition is unknown or denied
 		respond(new(group.ShareOffsetsResponse))

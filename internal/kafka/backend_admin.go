@@ -100,6 +100,7 @@ type ConfigResource struct {
 type ConfigChange struct {
 	Resource ConfigResource
 	config.Change
+	Authors map[string]string // see cluster.GroupConfig
 }
 
 // LogDir is a directory with replicas.

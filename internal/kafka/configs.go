@@ -36,8 +36,12 @@ func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
 }
 
 // authorizeDeadLetters requires write permission on the dead-letter topic that a change sets, because
-// the nodes then write to it on the caller's behalf.
-func (s *Server) authorizeDeadLetters(x *exchange, c ConfigChange) error {
+// the nodes then write to it on the caller's behalf. The group may subscribe to any topic later, so read permission
+// is checked when records are copied. For that the caller becomes the author, unless it may change ACLs anyway.
+func (s *Server) authorizeDeadLetters(x *exchange, c *ConfigChange) error {
+	if c.Resource.Type == ConfigGroup && !s.opts.Gate.Granted(x.caller, auth.Alter, auth.Cluster()) {
+		c.Authors = map[string]string{config.DeadLetterTopic: x.caller.Author(), config.DeadLetterCopy: x.caller.Author()}
+	}
 	for _, op := range c.Ops {
 		if topic := strings.TrimSpace(op.Value); c.Resource.Type == ConfigGroup && op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != "" {
 			return s.opts.Gate.Authorize(x.caller, x.api.name, auth.Write, auth.Topic(topic))

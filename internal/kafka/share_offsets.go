@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // shareOffsetsCall collects the partitions that a request of key 90, 91 or 92 names for one group, and
@@ -19,17 +20,18 @@ type shareOffsetsCall struct {
 	denied, allowed bool  // any topic
 	ids             map[string][16]byte
 	results         map[topicPartition]group.ShareResult
+	room            int // for sets of finished offsets
 }
 
 func (s *Server) newShareOffsetsCall(x *exchange, req kmsg.Request, name string) *shareOffsetsCall {
 	return &shareOffsetsCall{s, x, group.ShareOffsets{Request: req, Group: name}, s.admitShareGroup(x, name), false, false,
-		map[string][16]byte{}, map[topicPartition]group.ShareResult{}}
+		map[string][16]byte{}, map[topicPartition]group.ShareResult{}, share.MaxFinished}
 }
 
 // topic authorizes a topic, and returns the function that adds its partitions. A repeated one is ignored.
-func (c *shareOffsetsCall) topic(name string) (add func(index int32, start int64)) {
+func (c *shareOffsetsCall) topic(name string) (add func(index int32, start int64, finished share.Finished)) {
 	if c.refused != nil {
-		return func(int32, int64) {}
+		return func(int32, int64, share.Finished) {}
 	}
 	info, err := c.s.groupTopic(c.x, false, name, [16]byte{})
 	c.ids[name] = info.ID
@@ -37,13 +39,13 @@ func (c *shareOffsetsCall) topic(name string) (add func(index int32, start int64
 	c.denied, c.allowed = c.denied || denied, c.allowed || !denied
 	err = cmp.Or(err, error(kerr.UnknownTopicOrPartition))
 	missing := group.ShareResult{Code: codeOf(err), Message: *messageOf(err)}
-	return func(index int32, start int64) {
+	return func(index int32, start int64, finished share.Finished) {
 		at := topicPartition{name, index}
 		if _, repeated := c.results[at]; !partitionExists(&info, index) {
 			c.results[at] = missing
 		} else if !repeated {
 			c.results[at] = group.ShareResult{}
-			c.req.Partitions = append(c.req.Partitions, group.SharePartition{Topic: name, TopicID: info.ID, Index: index, Start: start})
+			c.req.Partitions = append(c.req.Partitions, group.SharePartition{Topic: name, TopicID: info.ID, Index: index, Start: start, Finished: finished.Within(&c.room, start)})
 		}
 	}
 }

@@ -128,7 +128,7 @@
 // per connection, in each direction. Per group: one, which waits for raft's
 // answers in order. Per pipeline: none, but for a pump while raft does not
 // read. Handlers: one per peer for Control while there is work, at most
-// bulkHandlers per Bulk connection and kind.
+// bulkHandlers per Bulk connection and kind, or bulkJobs with HandleWaiting.
 //
 // # Non-obvious
 //

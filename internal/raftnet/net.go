@@ -27,8 +27,9 @@ type Net struct {
 	lost    atomic.Int64 // when a peer was last lost, since epoch; 0: none was
 	delays  delays
 
-	handlers [256]func(from int32, payload []byte) ([]byte, error) // fixed by Start
-	groups   sync.Map                                              // replica uint64 -> *Transport
+	handlers     [256]func(from int32, payload []byte) ([]byte, error) // fixed by Start
+	waitingKinds [256]bool                                             // see HandleWaiting; fixed after Start
+	groups       sync.Map                                              // replica uint64 -> *Transport
 
 	mu       sync.Mutex
 	wg       sync.WaitGroup // grown under mu while not closed

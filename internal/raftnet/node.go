@@ -27,6 +27,15 @@ func (n *Net) Handle(kind byte, h func(from int32, payload []byte) (reply []byte
 	n.handlers[kind] = h
 }
 
+// HandleWaiting is Handle for Bulk messages whose handlers mostly wait, and must not delay each other.
+// Up to bulkJobs of them run at once for each peer, so the senders have to bound their memory.
+func (n *Net) HandleWaiting(kind byte, h func(from int32, payload []byte) (reply []byte, err error)) {
+	n.Handle(kind, h)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.waitingKinds[kind] = true
+}
+
 // Call sends a message to a node and returns what its handler replied, a
 // *RemoteError if the handler failed. It fails at once when the node is down
 // and when a Control queue is full. payload must not be changed afterwards,

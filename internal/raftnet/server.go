@@ -95,6 +95,9 @@ func (s *server) pool(kind byte) *pool {
 	p, ok := s.bulk[kind]
 	if !ok {
 		p = &pool{workers: bulkHandlers, maxJobs: bulkJobs, maxBytes: bulkBytes}
+		if s.n.waitingKinds[kind] {
+			p.workers = bulkJobs
+		}
 		s.bulk[kind] = p
 	}
 	return p

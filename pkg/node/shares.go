@@ -17,12 +17,14 @@ import (
 // openShares builds what delivers records to share groups, and writes their dead letters.
 func (n *Node) openShares() (err error) {
 	n.delivery = delivery.New(delivery.Options{
-		Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now,
+		Settings:    func(group string) share.Settings { return n.deadLetters.DeliverySettings(group) },
+		OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now,
 		Self: n.ID(), Peers: claimPeers{n.host.Net()},
 	})
 	n.host.Net().Handle(peers.KindShareClaims, n.delivery.HandleClaims)
 	n.deadLetters, err = deadletter.New(deadletter.Options{
 		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
+		Peers: n.peers, Gate: n.gate,
 		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.clock.Now,
 	})
 	return err

@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -39,12 +40,15 @@ func NewProcessLogger(level, format string) (*slog.Logger, error) {
 }
 
 // FlushLog ends the log with a line, if one is given, and waits a while for the log to be written.
-func FlushLog(patience time.Duration, words ...any) {
+func FlushLog(patience time.Duration, words ...any) { FlushLogTo(os.Stderr, patience, words...) }
+
+// FlushLogTo is FlushLog with the writer that gets the line if the process has no logger.
+func FlushLogTo(stderr io.Writer, patience time.Duration, words ...any) {
 	q := logQueue.Load()
 	switch {
 	case len(words) == 0:
 	case q == nil:
-		fmt.Fprintln(os.Stderr, words...)
+		fmt.Fprintln(stderr, words...)
 	default:
 		q.End(fmt.Appendln(nil, words...))
 	}

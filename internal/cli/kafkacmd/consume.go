@@ -184,6 +184,11 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 	if err := c.parse(); err != nil {
 		return exitcode.Invalid(err)
 	}
+	// Otherwise a slow reader still gets whole records after an interrupt.
+	if c.shareGroup != "" || output.SamePipe(cmd.OutOrStdout(), cmd.ErrOrStderr()) {
+		cmd.SetOut(output.Interruptible(cmd.Context(), cmd.OutOrStdout()))
+	}
+	cmd.SetErr(output.Interruptible(cmd.Context(), cmd.ErrOrStderr()))
 	if c.decode || c.registry.URL != "" && !cmd.Flags().Changed("decode") {
 		var err error
 		if c.schemas, err = cmdutil.Registry(cmd, c.registry); err != nil {

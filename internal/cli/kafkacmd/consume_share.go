@@ -70,7 +70,6 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
 	p := c.printing(cmd)
-	p.out.Reset(interruptible{cmd.OutOrStdout(), cmd.Context().Done()})
 	m := &shareMember{topic: topic, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
 		enough, err := p.record(cmd.Context(), r)
 		if failed := p.out.Flush(); failed != nil {
@@ -95,34 +94,6 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		err = m.run(cmd.Context())
 	}
 	return cmp.Or(err, p.end())
-}
-
-// interruptible abandons a write that stays blocked after an interrupt. That write keeps its buffer,
-// which bufio.Writer does not touch after an error.
-type interruptible struct {
-	w         io.Writer
-	interrupt <-chan struct{}
-}
-
-func (i interruptible) Write(b []byte) (int, error) {
-	var n int
-	written := make(chan error, 1)
-	go func() {
-		var err error
-		n, err = i.w.Write(b)
-		written <- err
-	}()
-	var late <-chan time.Time
-	for interrupt := i.interrupt; ; {
-		select {
-		case err := <-written:
-			return n, err
-		case <-interrupt:
-			interrupt, late = nil, time.After(time.Second)
-		case <-late:
-			return 0, errors.New("interrupted while the output was blocked")
-		}
-	}
 }
 
 // A shareMember prints records before they are polled, because a poll starts the next fetch. Records

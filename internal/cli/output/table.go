@@ -24,6 +24,9 @@ type screen struct {
 
 // ScreenOf looks what w is now: a terminal's size changes.
 func ScreenOf(w io.Writer) screen {
+	if i, ok := w.(*interruptible); ok {
+		w = i.w
+	}
 	f, ok := w.(*os.File)
 	if !ok || !IsTerminal(f) {
 		return screen{}

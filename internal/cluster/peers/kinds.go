@@ -41,6 +41,7 @@ const (
 	KindShareAnswer   = byte(replication.KindUser + 34) // one way: the answer to one
 	KindShareClaims   = byte(replication.KindUser + 55) // which members of share groups a node reserves for last deliveries
 	KindDeadLetters   = byte(replication.KindUser + 35) // a batch for a partition of a dead-letter topic
+	KindLetterRoute   = byte(replication.KindUser + 63) // where do a group's dead letters go, by the node's metadata
 	kindRevision      = byte(replication.KindUser + 36) // which revision of the metadata does the node have
 
 	KindMirrorProgress = byte(replication.KindUser + 30) // how far the partitions that a node leads are copied

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // renewals is how often within offsets.retention.minutes an unchanged offset of a mirrored topic is
@@ -25,6 +27,9 @@ type MirrorCommit struct {
 	// directions. If one that would change is not as expected, the commit fails with UNSTABLE_OFFSET_COMMIT.
 	Expected []int64
 	Remove   bool // deletes the offsets instead, except a client's own
+	// Finished, if it is not nil, has a share group's sets in the request's order. A known one replaces the
+	// partition's state, even by a lower start, unless that would undo the work of clients here.
+	Finished []share.Finished
 }
 
 func (c MirrorCommit) replaces() bool { return c.Expected != nil }
@@ -51,6 +56,9 @@ type MirrorResponse struct {
 	Stored []int64
 	// Own says which of those a client has set since the topic began to be mirrored.
 	Own []bool
+	// With MirrorCommit.Finished: the sums of the sets from before the request, and which of them it replaces.
+	Sums     []uint64
+	Replaced []bool
 }
 
 // commitMirrored changes the offsets of a group that is not in use.

@@ -18,6 +18,9 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 			partitions = append(partitions, SharePartition{Topic: t.Topic, TopicID: t.TopicID, Index: p.Partition, Start: p.Offset})
 		}
 	}
+	for i, finished := range req.Finished {
+		partitions[i].Finished, partitions[i].AsksFinished = finished, true
+	}
 	resp := new(MirrorResponse)
 	response := func(f *failure) kmsg.Response {
 		if resp.InUse = f != nil && (f == errShareMembers || f.code == kerr.GroupIDNotFound); f != nil && !resp.InUse {
@@ -38,10 +41,11 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 		if !slices.Contains(s.calls, accepted) {
 			return
 		}
-		commands, outdated := s.ledger.planMirrored(req, partitions, resp)
+		worked := s.ledger.workedHere(req, partitions)
+		commands, outdated := s.ledger.planMirrored(req, partitions, worked, resp)
 		_, f := r.openEmpty(req.Group, commands)
 		// A command that was issued during the query may have changed what that has read.
-		if f == nil && (outdated || req.replaces() && len(commands) > 0 && epoch != s.ledger.epoch) {
+		if f == nil && (outdated || (req.replaces() || req.Finished != nil) && len(commands) > 0 && epoch != s.ledger.epoch) {
 			f = fail(kerr.UnstableOffsetCommit, "The start offsets have changed.")
 		}
 		if f != nil {
@@ -50,7 +54,7 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 		}
 		s.ledger.trackMirrored(partitions, commands)
 		for _, p := range commands {
-			if s.ledger.track(r.m.topics.byID[p.TopicID]); p.Op != share.Advance || !p.Result.Found || p.Start > p.Result.Start {
+			if s.ledger.track(r.m.topics.byID[p.TopicID]); !worked[p.TopicID] && (p.Op != share.Advance || !p.Result.Found || p.Start > p.Result.Start) {
 				s.ledger.setOrigin(p.TopicID, req.origin())
 			}
 		}
@@ -58,20 +62,38 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 	})
 }
 
+// workedHere returns the topics in which clients here may have finished records that the source has not. A
+// partition that the request takes back anyway does not count.
+func (l *ledger) workedHere(req MirrorCommit, queried []SharePartition) map[[16]byte]bool {
+	worked := map[[16]byte]bool{}
+	for _, p := range queried[:len(req.Finished)] {
+		here, lowered := p.Result.Finished, req.replaces() && p.Start >= 0 && p.Start < p.Result.Start
+		if ahead := here != "" && !lowered && here.Intersect(p.Finished) != here; l.own(p.TopicID) && (ahead || p.Result.Archiving || p.Result.Code != 0) {
+			worked[p.TopicID] = true
+		}
+	}
+	return worked
+}
+
 // planMirrored puts the results of a query into resp, and returns the commands that req needs.
-func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, resp *MirrorResponse) (commands []SharePartition, outdated bool) {
+func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, worked map[[16]byte]bool, resp *MirrorResponse) (commands []SharePartition, outdated bool) {
 	for i, p := range queried {
 		stored, own := int64(share.Unset), l.own(p.TopicID)
 		if p.Result.Found {
 			stored = p.Result.Start
 		}
 		resp.Stored, resp.Own = append(resp.Stored, stored), append(resp.Own, own)
+		// An equal state of a client's is taken over, or a later redrive would make it look like work done here.
+		replace := p.Finished != "" && (p.Finished != p.Result.Finished || own) && p.Result.Code == 0 && !p.Result.Archiving && !worked[p.TopicID]
+		if req.Finished != nil {
+			resp.Sums, resp.Replaced = append(resp.Sums, p.Result.Finished.Sum()), append(resp.Replaced, replace)
+		}
 		switch {
 		case req.Remove && !own && l.slot(p).status != absent:
 			p.Op = share.Delete
 		case p.Result.Code != 0 || p.Start < 0:
 			continue
-		case req.replaces() && p.Start < stored:
+		case replace, req.replaces() && p.Start < stored:
 			p.Op = share.Reset
 		case p.Start > stored || l.slot(p).status != initialized:
 			p.Op = share.Advance

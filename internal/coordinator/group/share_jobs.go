@@ -36,6 +36,9 @@ type SharePartition struct {
 	Report  bool   // a query also asks for a share.Report
 	Redrive []byte // with that Op: the encoded change, or nothing to ask for the State
 	Result  ShareResult
+
+	Finished     share.Finished // for a Reset
+	AsksFinished bool           // in a query
 }
 
 // ShareResult is a leader's response for one partition.
@@ -51,7 +54,8 @@ type ShareResult struct {
 	Lag         int64 `json:"lag,omitempty"`
 	LeaderEpoch int32 `json:"leader_epoch,omitempty"`
 
-	Report *share.Report `json:"report,omitempty"` // if the query has asked for it
+	Finished share.Finished `json:"finished,omitempty"` // on request
+	Report   *share.Report  `json:"report,omitempty"`   // if the query has asked for it
 
 	// The result of a share.Redrive without a change.
 	State    *share.Group `json:"state,omitempty"`

@@ -16,9 +16,10 @@ type ShareOffsets struct {
 	kmsg.Request
 	Group string
 	// Partitions are distinct, and have their topics' names and ids. A deletion has one for each topic.
-	Partitions []SharePartition
-	All        bool // describes all of the group's partitions instead
-	Report     bool // the description has the leaders' reports
+	Partitions   []SharePartition
+	All          bool // describes all of the group's partitions instead
+	Report       bool // the description has the leaders' reports
+	AsksFinished bool // adds ShareResult.Finished to a description
 }
 
 // ShareOffsetsResponse is the outcome of ShareOffsets. It leaves out the partitions of a description
@@ -115,6 +116,7 @@ func (s *shareGroup) describeOffsets(c *shareCall, req ShareOffsets) {
 	}
 	for i := range partitions {
 		partitions[i].Report = req.Report
+		partitions[i].AsksFinished = req.AsksFinished
 	}
 	s.ledger.query(partitions, true, func() {
 		for i, p := range partitions {

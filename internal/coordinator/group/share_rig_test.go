@@ -49,9 +49,9 @@ func (r *shareRig) execute(p SharePartition) ShareResult {
 	case p.Op == 0 && g == nil:
 		return ShareResult{}
 	case p.Op == 0:
-		return ShareResult{Found: true, Start: g.Start, Archiving: len(g.Archiving()) > 0}
+		return ShareResult{Found: true, Finished: g.Finished(), Start: g.Start, Archiving: len(g.Archiving()) > 0}
 	}
-	switch err := r.state(id).Apply(share.Change{Op: p.Op, Group: "g", Epoch: p.Epoch, Start: p.Start}, 0, 0); err {
+	switch err := r.state(id).Apply(share.Change{Op: p.Op, Group: "g", Epoch: p.Epoch, Start: p.Start, Ranges: p.Finished.Ranges()}, 0, 0); err {
 	case nil:
 		return ShareResult{}
 	case share.ErrArchiving:

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -23,11 +22,8 @@ func (p problem) Error() string { return p.cause }
 
 const chooseAnother = "set the group's " + config.DeadLetterTopic + " to another topic"
 
-// A destination is a partition of a dead-letter topic.
-type destination struct {
-	topic    string
-	id       peers.PartitionID
-	maxBytes int // of a batch
+func unknownTopic(group string, why error) error {
+	return problem{"its dead-letter topic is unknown: " + why.Error(), "check etcd and the key " + cluster.GroupConfigKey(group)}
 }
 
 // attempt writes one batch of an origin's letters, and commits their records as done.
@@ -38,20 +34,23 @@ func (w *Writer) attempt(ctx context.Context, o origin) error {
 	if len(ranges) == 0 {
 		return nil
 	}
-	settings := w.opts.Settings(o.group)
-	if settings.DeadLetterTopic == "" || settings.DeadLetterTopic == UnknownTopic {
-		return w.discard(ctx, o, epoch, g, ranges)
-	}
-	to, err := w.resolve(ctx, settings.DeadLetterTopic, o.p.Identity().Index)
-	if err != nil {
+	connected := w.opts.Store.Connected()
+	to, err := w.findRoute(ctx, o, connected)
+	switch {
+	case err != nil:
 		return err
+	case to.Topic != "":
+	case connected || !w.asksPeers():
+		return w.discard(ctx, o, epoch, g, ranges)
+	default:
+		return w.opts.Delivery.Discard(o.p, epoch, g, ranges)
 	}
 	// The destination's leader decides what is too large: it may recompress, or have a lower limit.
-	for most, copies := count(ranges), settings.CopyRecords; ; {
+	for most, copies := count(ranges), to.Copies && !to.Denied; ; {
 		written, copied, err := w.write(ctx, o, to, head(ranges, most), copies)
 		switch {
 		case err == nil:
-			if w.metrics.written.Add(float64(written)); settings.CopyRecords {
+			if w.metrics.written.Add(float64(written)); to.Copies {
 				w.metrics.uncopied.Add(float64(written - copied))
 			}
 			return w.opts.Delivery.Archived(o.p, epoch, g, head(ranges, written))
@@ -62,18 +61,16 @@ func (w *Writer) attempt(ctx context.Context, o origin) error {
 		case copies:
 			most, copies = 1, false
 		default:
-			return problem{"even a letter's headers are too large for topic " + to.topic, "raise the topic's max.message.bytes"}
+			return problem{"even a letter's headers are too large for topic " + to.Topic, "raise the topic's max.message.bytes"}
 		}
 	}
 }
 
 // write sends the first letters of ranges. It returns how many the batch had, also if that was refused.
-func (w *Writer) write(ctx context.Context, o origin, to destination, ranges []share.Range, copies bool) (letters, copied int64, err error) {
-	w.writes <- struct{}{}
-	defer func() { <-w.writes }()
+func (w *Writer) write(ctx context.Context, o origin, to route, ranges []share.Range, copies bool) (letters, copied int64, err error) {
 	d := draft{
 		topic: o.p.Topic(), index: o.p.Identity().Index, group: o.group, timestamp: w.opts.Now().UnixMilli(),
-		maxBytes: to.maxBytes, large: &w.large, rest: ranges,
+		maxBytes: to.MaxBytes, large: &w.large, rest: ranges,
 	}
 	defer d.release()
 	if copies {
@@ -86,15 +83,14 @@ func (w *Writer) write(ctx context.Context, o origin, to destination, ranges []s
 	if d.letters == 0 {
 		return 0, 0, fmt.Errorf("copy offset %d: %w", ranges[0].First, err)
 	}
-	if err = w.send(ctx, to.id, d.builder.Batch()); err != nil {
-		err = fmt.Errorf("write to %s/%d: %w", to.topic, to.id.Index, err)
+	if err = w.send(ctx, to, d.builder.Batch()); err != nil {
+		err = fmt.Errorf("write to %s/%d: %w", to.Topic, to.Partition, err)
 	}
 	return d.letters, d.copied, err
 }
 
 // resolve checks a dead-letter topic, and chooses its partition for the source partition with that index.
-func (w *Writer) resolve(ctx context.Context, topic string, index int32) (to destination, err error) {
-	v := w.opts.Store.View()
+func (w *Writer) resolve(ctx context.Context, v *cluster.View, topic string, index int32) (to route, err error) {
 	value := func(name string) string {
 		e, _ := w.opts.Replicas.Configs(v).Broker(name)
 		return strings.TrimSpace(e.Value)
@@ -126,9 +122,12 @@ func (w *Writer) resolve(ctx context.Context, topic string, index int32) (to des
 	case settings.CleanupCompact:
 		return to, problem{"topic " + topic + " is compacted, which would remove letters", "set the topic's cleanup.policy=delete, or " + chooseAnother}
 	}
-	to = destination{topic, peers.PartitionID{TopicID: t.ID, Index: index % t.Partitions}, maxCopyBytes}
+	to = route{Topic: topic, TopicID: t.ID, Partition: index % t.Partitions, MaxBytes: maxCopyBytes}
+	if leader, known := w.opts.Leaders.Of(to.id()); known {
+		to.Leader = leader.Node
+	}
 	if settings.MaxMessageBytes > 0 {
-		to.maxBytes = min(to.maxBytes, int(settings.MaxMessageBytes))
+		to.MaxBytes = min(to.MaxBytes, int(settings.MaxMessageBytes))
 	}
 	return to, nil
 }
@@ -143,13 +142,13 @@ func (w *Writer) discard(ctx context.Context, o origin, epoch int32, g *share.Gr
 		err = errors.New("this node's metadata is out of date")
 	}
 	if err != nil {
-		return problem{"its dead-letter topic is unknown: " + err.Error(), "check etcd and the key " + cluster.GroupConfigKey(o.group)}
+		return unknownTopic(o.group, err)
 	}
 	if err := w.opts.Delivery.Discard(o.p, epoch, g, ranges); err != nil {
 		return err
 	}
 	w.metrics.discarded.Add(float64(count(ranges)))
-	w.opts.Logger.Warn("discarded dead letters, because their group no longer has a dead-letter topic",
+	w.opts.Logger.Warn("discarded dead letters, because their group has no dead-letter topic",
 		"group", o.group, "topic", o.p.Topic(), "partition", o.p.Identity().Index, "first_offset", ranges[0].First, "letters", count(ranges))
 	return nil
 }

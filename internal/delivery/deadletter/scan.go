@@ -34,7 +34,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	}
 	*m = metrics{
 		written:   counter("raftsman_dead_letters_written_total", "Dead letters written for the partitions that this node leads."),
-		uncopied:  counter("raftsman_dead_letters_uncopied_total", "Dead letters that lack the requested copy, because the record was too large or no longer stored."),
+		uncopied:  counter("raftsman_dead_letters_uncopied_total", "Dead letters that lack the requested copy, because the record was too large or no longer stored, or ACLs denied the copy."),
 		discarded: counter("raftsman_dead_letters_discarded_total", "Waiting dead letters that were dropped because their group's setting was removed."),
 		waiting:   gauge("raftsman_dead_letters_waiting", "Records that wait for a dead-letter topic, in the partitions that this node leads."),
 		blocked:   gauge("raftsman_dead_letters_blocked_groups", "Share groups whose dead letters this node has failed to write for 3 s or more."),

@@ -41,17 +41,16 @@ func decode(b []byte) (id peers.PartitionID, batch []byte, err error) {
 }
 
 // send stores a batch through the partition's leader. After an error it may or may not be stored.
-func (w *Writer) send(ctx context.Context, id peers.PartitionID, batch []byte) error {
+func (w *Writer) send(ctx context.Context, to route, batch []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	leader, known := w.opts.Leaders.Of(id)
-	switch {
-	case !known || leader.Node == 0:
+	switch to.Leader {
+	case 0:
 		return errNoLeader
-	case leader.Node == w.opts.Self:
-		return w.store(ctx, id, batch)
+	case w.opts.Self:
+		return w.store(ctx, to.id(), batch)
 	}
-	reply, err := w.opts.Net.Call(ctx, leader.Node, raftnet.Bulk, peers.KindDeadLetters, encode(id, batch))
+	reply, err := w.opts.Net.Call(ctx, to.Leader, raftnet.Bulk, peers.KindDeadLetters, encode(to.id(), batch))
 	if err == nil && len(reply) > 0 {
 		return partition.ErrTooLarge
 	}

@@ -4,9 +4,9 @@
 // Such records are first committed as archiving in their own partition. Its leader appends a batch of
 // letters to the dead-letter topic, and then commits the records as done. A failure in between causes
 // duplicates. Failed writes are repeated until they succeed, or until etcd confirms that the group has no
-// dead-letter topic any more. Only that and the creation of a topic need etcd.
+// dead-letter topic any more. A node without etcd relies on the newest metadata among its peers instead.
 //
-// Memory is bounded by one read, maxWrites batches of largeBytes, and one larger letter.
+// Memory is bounded by one read, a batch of largeBytes for each worker, and one larger letter.
 package deadletter
 
 import (
@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
@@ -32,11 +33,11 @@ import (
 const (
 	scanInterval       = time.Second
 	minPause, maxPause = 100 * time.Millisecond, time.Second // before a retry
-	maxWrites          = 16
+	extraWorkers       = 12                                  // of all lanes together, besides the first of each
 	laneWorkers        = 4
 )
 
-// UnknownTopic is the dead-letter topic of a group whose configuration is unreadable. Its letters wait.
+// UnknownTopic is the dead-letter topic of a group whose configuration is unreadable or may be outdated. Its letters wait.
 // No setting has this value, because settings are trimmed.
 const UnknownTopic = " unknown"
 
@@ -45,6 +46,8 @@ type Options struct {
 	Self     int32
 	Store    *cluster.Store
 	Net      *raftnet.Net
+	Peers    *peers.Directory
+	Gate     *access.Gate
 	Leaders  *peers.Leaders
 	Replicas *replica.Manager
 	Delivery *delivery.Service
@@ -65,14 +68,15 @@ type Writer struct {
 	condition atomic.Pointer[health.Shares]
 	notified  chan *partition.Partition
 	workers   sync.WaitGroup
+	warned    atomic.Int64 // of denied copies, in Unix ms
 
-	writes  chan struct{} // a slot for each batch in memory
-	reading sync.Mutex    // held while records are copied
-	large   sync.Mutex    // held while a letter above largeBytes is in memory
+	reading sync.Mutex // held while records are copied
+	large   sync.Mutex // held while a letter above largeBytes is in memory
 
-	mu    sync.Mutex // precedes the partitions' locks
-	jobs  map[origin]*job
-	lanes map[laneKey]*lane
+	mu      sync.Mutex // precedes the partitions' locks
+	jobs    map[origin]*job
+	lanes   map[laneKey]*lane
+	running int // workers
 }
 
 // An origin is one group in one partition.
@@ -102,7 +106,7 @@ type job struct {
 }
 
 // A lane is a queue of jobs with its own workers. Each topic has one, and another for retries, so that
-// writes that hang delay no others.
+// writes that hang delay no others. For the same reason, a lane's first worker needs nothing that others hold.
 type lane struct {
 	queue   []*job
 	workers int
@@ -116,10 +120,11 @@ type laneKey struct {
 // New returns a Writer. Call it before the network starts.
 func New(opts Options) (*Writer, error) {
 	w := &Writer{
-		opts: opts, notified: make(chan *partition.Partition, 1024), writes: make(chan struct{}, maxWrites),
+		opts: opts, notified: make(chan *partition.Partition, 1024),
 		jobs: map[origin]*job{}, lanes: map[laneKey]*lane{},
 	}
-	opts.Net.Handle(peers.KindDeadLetters, w.receive)
+	opts.Net.HandleWaiting(peers.KindDeadLetters, w.receive)
+	opts.Net.HandleWaiting(peers.KindLetterRoute, w.serveRoute)
 	return w, w.metrics.register(opts.Registerer)
 }
 
@@ -191,8 +196,8 @@ func (w *Writer) enqueueLocked(ctx context.Context, j *job) {
 		w.lanes[key] = new(lane)
 	}
 	l := w.lanes[key]
-	if l.queue, j.retryAt = append(l.queue, j), (time.Time{}); l.workers == 0 || !key.retry && l.workers < laneWorkers {
-		l.workers++
+	if l.queue, j.retryAt = append(l.queue, j), (time.Time{}); l.workers == 0 || !key.retry && l.workers < laneWorkers && w.running-len(w.lanes) < extraWorkers {
+		l.workers, w.running = l.workers+1, w.running+1
 		w.workers.Go(func() {
 			for j := w.next(key); j != nil && ctx.Err() == nil; j = w.next(key) {
 				w.finish(ctx, j, w.attempt(ctx, j.origin))
@@ -207,7 +212,7 @@ func (w *Writer) next(key laneKey) (j *job) {
 	defer w.mu.Unlock()
 	if l := w.lanes[key]; len(l.queue) > 0 {
 		j, l.queue = l.queue[0], l.queue[1:]
-	} else if l.workers--; l.workers == 0 {
+	} else if l.workers, w.running = l.workers-1, w.running-1; l.workers == 0 {
 		delete(w.lanes, key)
 	}
 	return j

@@ -54,3 +54,20 @@ func TestLanesAreBoundedAndEnd(t *testing.T) {
 		t.Errorf("left are %v in %v", w.jobs, w.lanes)
 	}
 }
+
+func TestEachTopicHasAWorker(t *testing.T) {
+	const topics = 30
+	_, p := replicatest.LeadingManager(t)
+	w := Writer{opts: Options{Settings: func(group string) share.Settings { return share.Settings{DeadLetterTopic: group} }}, lanes: map[laneKey]*lane{}}
+	w.mu.Lock() // all workers hang
+	for i := range topics * laneWorkers {
+		w.enqueueLocked(t.Context(), &job{origin: origin{p, fmt.Sprint(i / laneWorkers)}})
+	}
+	if last := w.lanes[laneKey{topic: fmt.Sprint(topics - 1)}]; last.workers != 1 || w.running != topics+extraWorkers {
+		t.Errorf("the last topic has %d of %d workers", last.workers, w.running)
+	}
+	w.mu.Unlock()
+	if w.workers.Wait(); w.running != 0 {
+		t.Errorf("%d workers are still counted", w.running)
+	}
+}

@@ -29,12 +29,18 @@ func (r ConfigResource) Describe(ctx context.Context, client kmsg.Requestor, nam
 
 // Alter changes some settings atomically, and leaves the others. A nil value resets its setting.
 func (r ConfigResource) Alter(ctx context.Context, client kmsg.Requestor, values map[string]*string, validateOnly bool) error {
+	return r.AlterFor(ctx, client, values, nil, validateOnly)
+}
+
+// AlterFor is Alter for a group's settings that others have chosen. authors are those of GroupConfig.
+func (r ConfigResource) AlterFor(ctx context.Context, client kmsg.Requestor, values map[string]*string, authors map[string]string, validateOnly bool) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
 	for _, c := range ConfigChanges(values) {
 		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value}
 		if c.Value == nil {
 			change.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
+		SetAuthor(&change.UnknownTags, authors[c.Name])
 		resource.Configs = append(resource.Configs, change)
 	}
 	req := kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // groupsAtOnce bounds a request.
@@ -60,13 +62,15 @@ func ShareOffsets(ctx context.Context, adm *kadm.Client, names []string) map[str
 }
 
 // SetShareOffsets replaces start offsets, and creates the group if necessary. It fails with
-// kerr.NonEmptyGroup if the group has members.
+// kerr.NonEmptyGroup if the group has members. For the offsets' Metadata, see ShareProgress.
 func SetShareOffsets(ctx context.Context, client *kgo.Client, group string, offsets kadm.Offsets) error {
 	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	for topic, partitions := range offsets {
 		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
 		for index, o := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: index, StartOffset: o.At})
+			p := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: index, StartOffset: o.At}
+			SetFinished(&p.UnknownTags, share.Finished(o.Metadata))
+			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)
 	}
@@ -127,6 +131,7 @@ func ConfiguredGroups(ctx context.Context, client kmsg.Requestor) (names []strin
 type GroupConfig struct {
 	Effective map[string]string
 	Own       map[string]string // what was set for the group
+	Authors   map[string]string // see cluster.GroupConfig
 	Err       error
 }
 
@@ -146,13 +151,13 @@ func GroupConfigs(ctx context.Context, client kmsg.Requestor, names []string) ma
 			continue
 		}
 		for _, r := range resp.Resources {
-			g := GroupConfig{map[string]string{}, map[string]string{}, Code(r.ErrorCode, r.ErrorMessage)}
+			g := GroupConfig{map[string]string{}, map[string]string{}, nil, Code(r.ErrorCode, r.ErrorMessage)}
 			for _, c := range r.Configs {
 				if c.Value == nil {
 					continue
 				}
 				if g.Effective[c.Name] = *c.Value; c.Source == kmsg.ConfigSourceGroupConfig {
-					g.Own[c.Name] = *c.Value
+					g.Own[c.Name], g.Authors = *c.Value, AddAuthor(g.Authors, c.Name, &c.UnknownTags)
 				}
 			}
 			all[r.ResourceName] = g

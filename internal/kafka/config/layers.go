@@ -34,6 +34,7 @@ type Entry struct {
 	Source Source
 	// Synonyms are the values that could count, the one that does first.
 	Synonyms []Value
+	Author   string // see cluster.GroupConfig.Authors
 }
 
 // Layer is the configurations of brokers that come from one source.

@@ -31,6 +31,9 @@ const (
 	DeadLetterAutoCreate = "errors.deadletterqueue.auto.create.topics.enable" // of brokers
 )
 
+// DirectsCopies reports whether a group's setting decides where copies of its records go.
+func DirectsCopies(name string) bool { return name == DeadLetterTopic || name == DeadLetterCopy }
+
 // shareMemberTable has the group configurations whose defaults on brokers allow the same values.
 var shareMemberTable = []Def{
 	{Name: "share.assignment.interval.ms", Type: Int, Default: "0", valid: atLeast(0), Inert: inertAssignment, Doc: "The least time between two assignments."},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // delayWarning is how long offsets wait for records before that is a finding.
@@ -177,6 +178,7 @@ func (f *Follower) commitOf(r *round, name string) commit {
 		}
 		now, here := g.offsets[p], local.of(p)
 		at, reached := f.reached.position(r, name, p)
+		finished := at.finished
 		if now.offset <= at.offset { // unchanged, or reset at the source
 			at = now
 		}
@@ -184,8 +186,15 @@ func (f *Follower) commitOf(r *round, name string) commit {
 		case r.replaces() && r.exceeds(c, p, here.offset) && (g.overrules || !here.own): // a lower offset skips nothing more
 			e.Offset, e.Metadata = now.offset, []byte(now.metadata)
 		case !reached || !checked || at.offset > end && !r.local[p].Synced:
+		case now.finished != "" && end < min(at.offset, here.offset): // an outdated end must not lower the start
 		case !r.replaces() || min(at.offset, end) >= here.offset:
 			e.Offset, e.Metadata = min(at.offset, end), []byte(at.metadata)
+		}
+		if now.finished != "" {
+			// A redrive takes effect at once, whereas acknowledgements wait for their records.
+			if c.Finished = true; e.Offset >= 0 {
+				e.Finished = finished.Intersect(now.finished).Intersect(share.Below(r.copied[p])).From(max(e.Offset, r.local[p].Start)).Finished()
+			}
 		}
 		c.Offsets = append(c.Offsets, e)
 	}

@@ -9,7 +9,8 @@ import (
 // held is a local offset.
 type held struct {
 	offset int64
-	own    bool // a client here has set it
+	own    bool   // a client here has set it
+	sum    uint64 // of a share group's finished offsets
 }
 
 // holdings are the local offsets of a group.
@@ -26,9 +27,13 @@ func (h holdings) of(p partition) held {
 func (c commit) after(o outcome, replaces bool) holdings {
 	all := make(holdings, len(c.Offsets))
 	for i, e := range c.Offsets[:min(len(c.Offsets), len(o.Stored))] {
-		at := held{o.Stored[i], i < len(o.Own) && o.Own[i]}
-		if o.Code == 0 && !o.InUse && (e.Offset > at.offset || replaces && e.Offset >= 0 && e.Offset < at.offset) {
-			at = held{offset: e.Offset}
+		at := held{offset: o.Stored[i], own: i < len(o.Own) && o.Own[i]}
+		if i < len(o.Sums) {
+			at.sum = o.Sums[i]
+		}
+		replaced := i < len(o.Replaced) && o.Replaced[i]
+		if o.Code == 0 && !o.InUse && (replaced || e.Offset > at.offset || replaces && e.Offset >= 0 && e.Offset < at.offset) {
+			at = held{offset: e.Offset, sum: e.Finished.Sum()}
 		}
 		all[partition{e.Topic, e.Partition}] = at
 	}

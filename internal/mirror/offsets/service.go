@@ -15,7 +15,8 @@
 //
 // A Follower has no durable state, and its messages may be repeated, or come from a former controller. A plain
 // mirror only raises offsets. In a switch and after a reversal they are replaced, so a message then names the
-// offsets that it expects, the topics' generations and the revision of the mirror's key.
+// offsets that it expects, the topics' generations and the revision of the mirror's key. A share group's
+// finished offsets are always replaced, because a redrive reopens some.
 package offsets
 
 import (
@@ -37,6 +38,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 const (
@@ -90,6 +92,8 @@ type commit struct {
 	Offsets []entry `json:"offsets"`
 	Share   bool    `json:"share,omitempty"`
 	Remove  bool    `json:"remove,omitempty"`
+	// Finished says that the source reports finished offsets. It needs featurelevel.Queues.
+	Finished bool `json:"finished,omitempty"`
 }
 
 type entry struct {
@@ -101,6 +105,8 @@ type entry struct {
 
 	Generation int64 `json:"generation,omitempty"`
 	Expected   int64 `json:"expected,omitempty"` // the stored offset, with Replace
+
+	Finished share.Finished `json:"finished,omitempty"`
 }
 
 // outcome is a group.MirrorResponse.
@@ -109,6 +115,9 @@ type outcome struct {
 	InUse  bool    `json:"in_use,omitempty"`
 	Stored []int64 `json:"stored,omitempty"`
 	Own    []bool  `json:"own,omitempty"`
+
+	Sums     []uint64 `json:"sums,omitempty"`
+	Replaced []bool   `json:"replaced,omitempty"`
 }
 
 func outcomeOf(outcomes map[string]outcome, c commit) outcome {
@@ -121,7 +130,7 @@ func outcomeOf(outcomes map[string]outcome, c commit) outcome {
 func (c commit) size() int {
 	n := 2 * len(c.Group)
 	for _, e := range c.Offsets {
-		n += 176 + len(e.Topic) + 2*len(e.Metadata)
+		n += 176 + len(e.Topic) + 2*len(e.Metadata) + len(e.Finished)
 	}
 	return n
 }
@@ -158,9 +167,9 @@ func (s *Service) deliver(ctx context.Context, all message) map[string]outcome {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	outcomes := make(map[string]outcome, len(all.Commits))
-	for node, share := range shares {
+	for node, commits := range shares {
 		wg.Go(func() {
-			for _, msg := range all.split(share) {
+			for _, msg := range all.split(commits) {
 				got, err := send(ctx, s, node, msg, s.apply)
 				if err != nil {
 					s.opts.Logger.Debug("cannot send mirrored group offsets", "mirror", msg.Mirror, "node", node, "err", err)
@@ -237,7 +246,7 @@ func (s *Service) apply(ctx context.Context, msg message) []outcome {
 		s.submit(v, msg, c, func(resp kmsg.Response, err error) {
 			o := outcome{Code: kerr.NotCoordinator.Code}
 			if r, ok := resp.(*group.MirrorResponse); ok {
-				o = outcome{r.ErrorCode, r.InUse, r.Stored, r.Own}
+				o = outcome{r.ErrorCode, r.InUse, r.Stored, r.Own, r.Sums, r.Replaced}
 			} else if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 				o.Code = refusal.Code
 			}
@@ -275,6 +284,9 @@ func (s *Service) submit(v *cluster.View, msg message, c commit, done coordinato
 		}
 		if msg.Replace != 0 {
 			req.Expected = append(req.Expected, e.Expected)
+		}
+		if c.Finished {
+			req.Finished = append(req.Finished, e.Finished)
 		}
 		p := kmsg.OffsetCommitRequestTopicPartition{Partition: e.Partition, Offset: e.Offset, Metadata: new(string(e.Metadata))}
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: e.Topic, TopicID: e.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}})

@@ -54,7 +54,14 @@ func (f *Follower) SettingsToCopy(ctx context.Context, v *cluster.View, brokers 
 		c, exists := v.GroupConfigs[name]
 		local, copied := c.Split(f.mirror)
 		next, refusal := f.follow(v, brokers, s.GroupConfig, local, copied)
-		if refusal == nil && maps.Equal(next, copied) {
+		following := c.Following(f.mirror, next)
+		for setting, value := range next {
+			if value != "" && value == s.Effective[setting] {
+				following.SetAuthor(setting, s.Authors[setting])
+			}
+		}
+		same := maps.Equal(next, copied) && maps.Equal(following.Authors, c.Authors)
+		if refusal == nil && same {
 			continue
 		}
 		groups, err := list()
@@ -70,8 +77,8 @@ func (f *Follower) SettingsToCopy(ctx context.Context, v *cluster.View, brokers 
 			refusal = fmt.Errorf("its name has more than %d bytes", config.MaxGroupName)
 		case !exists && room <= 0:
 			refusal = fmt.Errorf("%d groups have configurations, which is the limit", cluster.MaxConfiguredGroups)
-		case !maps.Equal(next, copied):
-			if changes[name] = c.Following(f.mirror, next); !exists {
+		case !same:
+			if changes[name] = following; !exists {
 				room--
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 func TestSettingsToCopy(t *testing.T) {
 	parse := func(text string) map[string]string {
-		all, names := map[string]string{}, map[string]string{"limit": config.ShareDeliveryLimit, "dlq": config.DeadLetterTopic, "consumer": config.GroupSessionTimeout}
+		all, names := map[string]string{}, map[string]string{"backoff": config.ShareBackoff, "max": config.ShareBackoffMax, "limit": config.ShareDeliveryLimit, "dlq": config.DeadLetterTopic, "consumer": config.GroupSessionTimeout}
 		for _, setting := range strings.Fields(text) {
 			name, value, _ := strings.Cut(setting, "=")
 			all[names[name]] = value
@@ -30,12 +30,13 @@ func TestSettingsToCopy(t *testing.T) {
 	})}
 	v.Level.Level = featurelevel.Switches
 	var here localGroup
+	var authors map[string]string
 	follower := Follower{mirror: "m", secured: true, list: func(context.Context, string) (map[string]localGroup, error) {
 		return map[string]localGroup{"g": here}, nil
 	}}
 	f := func(source, local, copied, want, finding string) {
 		t.Helper()
-		follower.settings = map[string]shareSettings{"g": {GroupConfig: clientutil.GroupConfig{Effective: parse(source)}, started: true, due: true}}
+		follower.settings = map[string]shareSettings{"g": {GroupConfig: clientutil.GroupConfig{Effective: parse(source), Authors: authors}, started: true, due: true}}
 		v.GroupConfigs = map[string]cluster.GroupConfig{"g": cluster.GroupConfig{Config: parse(local)}.Following("m", parse(copied))}
 		maps.Copy(v.GroupConfigs, follower.SettingsToCopy(t.Context(), v, nil))
 		if got, found := v.GroupConfigs["g"].Config, follower.CompareSettings(v, nil); !maps.Equal(got, parse(want)) || strings.TrimSuffix(codes(found), " g") != finding {
@@ -46,6 +47,8 @@ func TestSettingsToCopy(t *testing.T) {
 		}
 	}
 	f("limit=3 consumer=50000", "", "", "limit=3", "")
+	f("backoff=7200000 max=9000000", "", "", "backoff=7200000 max=9000000", "")
+	f("backoff=0", "", "backoff=500", "", "")
 	f("limit=5", "consumer=50000", "limit=3", "consumer=50000", "")
 	f("limit=3 dlq=dlq.mirrored", "limit=4", "", "limit=4 dlq=dlq.mirrored", report.GroupSettingsDiffer)
 	f("limit=20 dlq=dlq.later", "", "limit=3", "limit=3 dlq=dlq.later", report.GroupSettingsNotCopied)
@@ -53,11 +56,18 @@ func TestSettingsToCopy(t *testing.T) {
 		f("limit=3 dlq="+topic, "", "", "limit=3", report.GroupSettingsNotCopied)
 	}
 	f("dlq=dlq.promoted", "", "dlq=dlq.promoted", "dlq=dlq.promoted", "")
+	authors = parse("dlq=alice")
+	for _, c := range [][3]string{{"", "", "dlq=alice"}, {"", "dlq=dlq.later", "dlq=alice"}, {"dlq=dlq.later", "", ""}} {
+		if f("dlq=dlq.later", c[0], c[1], "dlq=dlq.later", ""); !maps.Equal(v.GroupConfigs["g"].Authors, parse(c[2])) {
+			t.Errorf("%q: the authors are %v", c, v.GroupConfigs["g"].Authors)
+		}
+	}
 	follower.secured = false
 	f("dlq=dlq.local", "", "", "dlq=dlq.local", "")
 	here.Elsewhere = true
 	f("limit=4", "", "limit=3", "limit=3", report.GroupSettingsDiffer)
 	here.Elsewhere, v.Level.Level = false, featurelevel.ShareGroups
+	f("backoff=500", "", "", "", report.GroupSettingsDiffer)
 	f("limit=3", "", "", "", report.GroupSettingsDiffer)
 }
 

@@ -17,17 +17,21 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 const refusalPause = 10 * time.Minute
 
 // readShareGroups adds the start offsets of the listed share groups.
-func (r *round) readShareGroups(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups) {
-	for name, fetched := range clientutil.ShareOffsets(ctx, adm, clientutil.ShareGroups(listed)) {
+func (r *round) readShareGroups(ctx context.Context, client *kgo.Client, listed kadm.ListedGroups) {
+	for name, fetched := range clientutil.ShareProgress(ctx, client, clientutil.ShareGroups(listed)) {
 		g := sourceGroup{share: true, hasMembers: hasMembers(listed[name]), offsets: map[partition]position{}}
 		fetched.At.Each(func(o kadm.OffsetResponse) {
+			if r.view.Level.Level < featurelevel.Queues {
+				o.Metadata = ""
+			}
 			if o.At >= 0 {
-				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At}
+				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, finished: share.Finished(o.Metadata)}
 			} else if r.mirrors(o.Topic) {
 				fetched.Err = cmp.Or(fetched.Err, o.Err)
 			}

@@ -64,12 +64,12 @@ func TestShareGroupsWithoutOffsetsAreSkipped(t *testing.T) {
 	f := func(start int64, want bool) {
 		t.Helper()
 		r := &round{name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(newRig(t).topics)}, groups: map[string]sourceGroup{}}
-		r.readShareGroups(t.Context(), kadm.NewClient(testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
+		r.readShareGroups(t.Context(), testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
 			if resp, ok := resp.(*kmsg.DescribeShareGroupOffsetsResponse); ok {
 				topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{{Topic: "in", Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: start}}}}
 				resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: "g", Topics: topics}}
 			}
-		})), kadm.ListedGroups{"g": {Group: "g", ProtocolType: "share", State: "Stable"}})
+		}), kadm.ListedGroups{"g": {Group: "g", ProtocolType: "share", State: "Stable"}})
 		if _, added := r.groups["g"]; added != want || r.incomplete != nil {
 			t.Errorf("the round has %+v, and the error %v", r.groups, r.incomplete)
 		}

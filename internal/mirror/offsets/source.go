@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 const (
@@ -43,7 +44,8 @@ func (p partition) compare(o partition) int {
 type position struct {
 	offset   int64
 	metadata string
-	unstable bool // a transaction has a later one
+	unstable bool           // a transaction has a later one
+	finished share.Finished // of a share group, if both clusters support it
 }
 
 type sourceGroup struct {
@@ -155,7 +157,7 @@ func (r *round) readGroups(ctx context.Context, client *kgo.Client) {
 			g := sourceGroup{hasMembers: hasMembers(listed[name]), offsets: map[partition]position{}}
 			fetched.Fetched.Each(func(o kadm.OffsetResponse) {
 				if o.Err == nil && o.At >= 0 {
-					g.offsets[partition{o.Topic, o.Partition}] = position{o.At, o.Metadata, stable[name].Fetched[o.Topic][o.Partition].Err != nil}
+					g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, metadata: o.Metadata, unstable: stable[name].Fetched[o.Topic][o.Partition].Err != nil}
 				} else if o.Topic == "" || r.mirrors(o.Topic) {
 					fetched.Err = cmp.Or(fetched.Err, o.Err)
 				}
@@ -167,7 +169,7 @@ func (r *round) readGroups(ctx context.Context, client *kgo.Client) {
 			}
 		}
 	}
-	r.readShareGroups(ctx, adm, listed)
+	r.readShareGroups(ctx, client, listed)
 }
 
 func hasMembers(g kadm.ListedGroup) bool { return g.State != "Empty" && g.State != "Dead" }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // comparison sorts a group's partitions by how their local offsets relate to the source's.
@@ -26,6 +27,14 @@ func (r *round) exceeds(c commit, p partition, offset int64) bool {
 	return offset > r.groups[string(c.Group)].offsets[p].offset && (!c.Share || offset > r.local[p].Start)
 }
 
+// finished returns what a partition stores of a share group's position once it has all of the source's records.
+func (r *round) finished(p partition, at position, start int64) share.Finished {
+	if end := r.running[p].final; end != unknown {
+		at.finished = at.finished.Intersect(share.Below(end))
+	}
+	return at.finished.From(max(start, r.local[p].Start)).Finished()
+}
+
 func (r *round) compare(c commit, o outcome) (d comparison) {
 	overrules := r.groups[string(c.Group)].overrules
 	d.stored, d.moved = c.after(o, r.replaces()), o.InUse && !r.replaces()
@@ -37,6 +46,9 @@ func (r *round) compare(c commit, o outcome) (d comparison) {
 		}
 		at := d.stored.of(p)
 		higher := r.exceeds(c, p, at.offset)
+		if !higher {
+			want = max(want, at.offset)
+		}
 		d.started = d.started || at.offset >= 0
 		d.moved = d.moved || at.own && (o.InUse || higher && !overrules)
 		switch {
@@ -48,6 +60,8 @@ func (r *round) compare(c commit, o outcome) (d comparison) {
 			}
 		case higher && r.replaces() && (!at.own || overrules && !o.InUse):
 			d.excess = append(d.excess, p)
+		case offsets[p].finished != "" && !at.own && !o.InUse && at.sum != r.finished(p, offsets[p], want).Sum():
+			d.behind = append(d.behind, p)
 		case offsets[p].unstable:
 			d.unstable = append(d.unstable, p)
 		case higher:

@@ -149,7 +149,7 @@ func (p *Partition) applyPhase(s *MirrorState, step MirrorStep, e entry) error {
 	switch s.Sealed = step.Seal; {
 	case step.Begin != "":
 		if s.Source, s.Unverified = step.Begin, p.next > 0; s.Unverified {
-			p.state.shares.KeepStarts() // the source got no more than those
+			p.state.shares.KeepStarts() // the source may have got no more; the mirror brings the rest back
 		}
 	case step.Promote && !s.Promoted: // any producer and open transaction is local
 		if s.Promoted = true; p.state.mirror != nil {

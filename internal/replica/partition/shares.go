@@ -47,6 +47,9 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	if c.Drop && !s.CountsDrops() {
 		c = c.Uncounted()
 	}
+	if c.Op == share.Reset && len(c.Ranges) > 0 && !s.hasRoomFor(c) {
+		c.Ranges = nil // their records are delivered again, whereas a refusal would lose the start too
+	}
 	encoded := c.Append(nil)
 	err := s.admit(c, encoded)
 	if err == nil {
@@ -56,6 +59,12 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	if err != nil {
 		done(err)
 	}
+}
+
+// hasRoomFor reports whether a reset may bring its ranges along.
+func (s Shares) hasRoomFor(c share.Change) bool {
+	size := (&share.Group{Name: c.Group, Ranges: c.Ranges}).Size()
+	return s.p.cfg.level() >= featurelevel.Queues && s.p.group.shareBytes.Load()+size < noNewShareGroups && s.p.cfg.Shares.Fits(size) && len(c.Append(nil)) <= maxEntryBytes
 }
 
 func (s Shares) admit(c share.Change, encoded []byte) error {
@@ -95,15 +104,15 @@ func (s *MirrorState) shareRefusal(op share.Op) error {
 	return nil
 }
 
-// reserve counts a new group until its commit has ended. Otherwise admit would accept a whole burst.
+// reserve counts a new group, or a command's ranges, until its commit has ended. Otherwise admit would accept a whole burst.
 func (s Shares) reserve(c share.Change, done func(error)) func(error) {
 	if c.Op == share.Update || c.Op == share.Delete {
 		return done
 	}
-	if state, _, _ := s.State(); state.Group(c.Group) != nil {
+	if state, _, _ := s.State(); state.Group(c.Group) != nil && len(c.Ranges) == 0 {
 		return done
 	}
-	size := (&share.Group{Name: c.Group}).Size()
+	size := (&share.Group{Name: c.Group, Ranges: c.Ranges}).Size()
 	s.count(size)
 	return func(err error) {
 		s.count(-size)
@@ -146,6 +155,9 @@ func (p *Partition) applyShares(e entry) (*outcome, error) {
 		}
 		if err = p.state.mirror.shareRefusal(c.Op); err == nil {
 			err = p.state.shares.Apply(c, p.state.tiers.Start, e.time)
+		}
+		if err == nil && c.Op != share.Update {
+			p.state.shares.Join(c.Group, share.Joined{Term: e.term, End: p.next, Time: e.time})
 		}
 		out.batches, rest = append(out.batches, batchOutcome{err: err}), after
 	}

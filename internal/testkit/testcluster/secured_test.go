@@ -57,6 +57,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"revocation", testRevocation},
 		{"share sessions", testShareSessions},
 		{"redrive", testRedriveAccess},
+		{"copies in dead letters", testDeadLetterCopies},
 		{"fetch session of another principal", testFetchSessionOwner},
 		{"deleted user", testDeletedUser},
 		{"re-created user", testRecreatedUser},

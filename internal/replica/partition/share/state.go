@@ -36,7 +36,7 @@ type Op uint8
 const (
 	Update     Op = iota + 1 // adds Ranges and raises the start, in the same epoch
 	Initialize               // creates the state at Start, or keeps the one that exists
-	Reset                    // replaces the state by one at Start
+	Reset                    // replaces the state by one at Start; with Ranges from featurelevel.Queues on
 	Advance                  // creates the state at Start, or raises its start
 	Delete
 )
@@ -163,12 +163,18 @@ func (s *State) command(c Change, g *Group, now int64) error {
 	case g != nil && c.Op == Advance:
 		next = g.With(c.Start, nil)
 	}
+	if c.Op == Reset && c.Start != Unset {
+		next = next.With(Unset, c.Ranges)
+	}
 	next.Epoch = c.Epoch
 	s.put(next)
 	return nil
 }
 
 func (s *State) put(g *Group) {
+	if g.Start != Unset {
+		g.Joined = nil
+	}
 	i, exists := s.find(g.Name)
 	if s.Groups = slices.Clone(s.Groups); exists {
 		s.Groups[i] = g

@@ -1,0 +1,38 @@
+package share
+
+import "testing"
+
+// finishedOf has the offsets whose bits are set.
+func finishedOf(bits uint64) Finished {
+	var rs Ranges
+	for i := range int64(64) {
+		rs = append(rs, Range{First: i, End: i + 1, Deliveries: 1, Status: []Status{Status(i % 3), Done}[bits>>i&1]})
+	}
+	return new(Group).With(0, rs).Finished()
+}
+
+func FuzzFinished(f *testing.F) {
+	f.Add(uint64(0b1110_0111), uint64(0b0111_1101), "AQABAQ==")
+	f.Add(uint64(0), uint64(0b1010), "?")
+	f.Add(uint64(0b1010), uint64(0b0101), string(finishedOf(0b1101)))
+	f.Fuzz(func(t *testing.T, a, b uint64, text string) {
+		if got := finishedOf(a).Intersect(finishedOf(b)); got != finishedOf(a&b) {
+			t.Errorf("the intersection is %v", got.Ranges())
+		}
+		for _, set := range []Finished{finishedOf(a), Finished(text)} {
+			var s State
+			err := s.Apply(Change{Op: Reset, Group: "g", Epoch: Epoch{Term: 1}, Ranges: set.Ranges()}, 0, 0)
+			if g := s.Group("g"); err != nil || s.Validate() != nil || g.Finished() != set.Intersect(Below(MaxOffset)) || len(g.Archiving()) > 0 {
+				t.Errorf("%q becomes %v: %v", set, g, err)
+			}
+		}
+	})
+}
+
+func TestFinishedWithin(t *testing.T) {
+	set := finishedOf(0b1011)
+	room := len(set)
+	if first, second := set.Within(&room, 2), set.Within(&room, 2); first != set || second != finishedOf(0b11) {
+		t.Errorf("got %v and %v", first.Ranges(), second.Ranges())
+	}
+}
