@@ -4,6 +4,7 @@ import (
 	"context"
 	"log"
 	"log/slog"
+	"net/http"
 	"strings"
 )
 
@@ -23,8 +24,15 @@ func (e errorLog) Write(p []byte) (int, error) {
 	line := strings.TrimSuffix(string(p), "\n")
 	if strings.Contains(line, ": panic serving ") || strings.Contains(line, "panic recovered") {
 		e.logger.Error("BUG: an HTTP handler panicked", "panic", line)
-	} else {
+	} else if !abandonedScrape(line) {
 		e.logger.Log(context.Background(), e.level, line)
 	}
 	return len(p), nil
+}
+
+// abandonedScrape recognizes the line that promhttp repeats for each metric after the client has left, or
+// has been told of a timeout.
+func abandonedScrape(line string) bool {
+	cause, ok := strings.CutPrefix(line, "error encoding and sending metric family: ")
+	return ok && (cause == context.Canceled.Error() || cause == http.ErrHandlerTimeout.Error())
 }

@@ -1,11 +1,14 @@
 package httpapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -40,5 +43,39 @@ func TestRecoveredPanicsAreErrors(t *testing.T) {
 		if logged.Swap(0) == 0 {
 			t.Errorf("%s: no error was logged", path)
 		}
+	}
+}
+
+func TestAbandonedScrapeIsNotLogged(t *testing.T) {
+	f := func(cancelled bool, header, value string) {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			registry, abandoned := prometheus.NewRegistry(), make(chan struct{})
+			registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "slow"}, func() float64 {
+				if cancelled {
+					cancel()
+				}
+				<-abandoned
+				return 1
+			}))
+			var logged strings.Builder
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil)
+			r.Header.Set(header, value)
+			scrapes(Options{Gatherer: registry, Logger: slog.New(slog.NewTextHandler(&logged, nil))}).ServeHTTP(w, r)
+			close(abandoned)
+			synctest.Wait()
+			if w.Code != http.StatusServiceUnavailable || logged.Len() > 0 {
+				t.Errorf("cancelled %t, %s: status %d, logged %q", cancelled, value, w.Code, &logged)
+			}
+		})
+	}
+	for _, cancelled := range []bool{true, false} {
+		f(cancelled, "Accept", "text/plain")
+		f(cancelled, "Accept", "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited")
+		f(cancelled, "Accept-Encoding", "gzip")
+	}
+	if abandonedScrape("error encoding and sending metric family: MetricFamily has no name") {
+		t.Error("an invalid metric is not logged")
 	}
 }

@@ -39,12 +39,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	if opts.LogLevel != nil {
 		logLevel(mux, opts)
 	}
-	mux.Handle("GET /metrics", promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{
-		ErrorLog:            newErrorLog(opts.Logger, slog.LevelWarn),
-		ErrorHandling:       promhttp.ContinueOnError, // one bad metric hides no other
-		MaxRequestsInFlight: 4,
-		Timeout:             20 * time.Second,
-	}))
+	mux.Handle("GET /metrics", scrapes(opts))
 	mux.HandleFunc("GET /cluster.json", func(w http.ResponseWriter, r *http.Request) { clusterJSON(w, r, opts) })
 	mux.HandleFunc("GET /addresses", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(*http.Request) (any, error) { return Addresses{append([]string{}, opts.KafkaAddrs...)}, nil })
@@ -161,4 +156,14 @@ func text(w http.ResponseWriter, status int, line string) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	fmt.Fprintln(w, line)
+}
+
+// scrapes serves the metrics.
+func scrapes(opts Options) http.Handler {
+	return promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{
+		ErrorLog:            newErrorLog(opts.Logger, slog.LevelWarn),
+		ErrorHandling:       promhttp.ContinueOnError, // one bad metric hides no other
+		MaxRequestsInFlight: 4,
+		Timeout:             20 * time.Second,
+	})
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -92,4 +93,23 @@ func TestStepsOfARaftGroup(t *testing.T) {
 			t.Errorf("state is left: %v", r.groups)
 		}
 	})
+}
+
+func TestStepThatAStopInterruptsIsNoError(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		var logged strings.Builder
+		r := diskReplicas(t, vfs.NewMem())
+		r.log, r.onStep = slog.New(slog.NewTextHandler(&logged, nil)), func() {}
+		ctx, stop := context.WithCancel(t.Context())
+		r.runSteps(ctx, []step{{solo("T", 0), func() error {
+			if stops {
+				stop()
+			}
+			return errors.New("write-ahead log is closed")
+		}}})
+		stop()
+		if strings.Contains(logged.String(), "level=ERROR") == stops {
+			t.Errorf("stopping %t: logged %q", stops, &logged)
+		}
+	}
 }

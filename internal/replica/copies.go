@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -45,7 +46,7 @@ func (r *Manager) earlier(p partition.Identity) (partition.Copy, bool) {
 // followCopies takes the partitions that have left out of their old replicas, and deletes the copies
 // that are no longer needed. With search it also reads closed replicas, and entries that are not applied.
 // It reports whether all of that is done.
-func (r *Manager) followCopies(s successors, search bool) bool {
+func (r *Manager) followCopies(ctx context.Context, s successors, search bool) bool {
 	if time.Since(r.copies.failedAt) < stepRetry {
 		return false
 	}
@@ -57,7 +58,9 @@ func (r *Manager) followCopies(s successors, search bool) bool {
 		ran := r.exclusively(f, func() { err = errors.Join(err, r.keepLeavers(s, f)) })
 		done = done && ran && f.Heir != f.Replica // in the middle of a recovery, its raft log has another id
 	}
-	if err = errors.Join(err, r.indexCopies(s)); err != nil {
+	if err = errors.Join(err, r.indexCopies(s)); ctx.Err() != nil {
+		return false // the node is stopping, and may have closed the raft logs
+	} else if err != nil {
 		r.copies.failedAt = time.Now()
 		r.log.Error("cannot keep or remove earlier copies of partitions that were split off or merged, retrying", "do", "check the disk", "err", err)
 	}

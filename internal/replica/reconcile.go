@@ -66,7 +66,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 		r.followSplits(v) // for the replicas that were opened
 	}
 	// Late replicas are opened last, so that they find the earlier copies of their partitions.
-	kept := ctx.Err() == nil && r.followCopies(next, len(late) > 0)
+	kept := ctx.Err() == nil && r.followCopies(ctx, next, len(late) > 0)
 	steps = nil
 	for _, g := range late {
 		if replica, needed, _ := r.assignedHere(g); needed && (kept || !r.needsSeed(g, replica)) {
@@ -247,6 +247,10 @@ func (r *Manager) runSteps(ctx context.Context, steps []step) bool {
 			var err error
 			if ctx.Err() == nil {
 				err = s.run()
+			}
+			if err != nil && ctx.Err() != nil { // a stopping node closes its stores without waiting for steps
+				r.log.Debug("a replica was not opened or removed before the stop", s.id.LogAttrs("err", err)...)
+				err = nil
 			}
 			r.end(s.id, err)
 			r.onStep()
