@@ -43,6 +43,7 @@ func TestConsoleMirrors(t *testing.T) {
 	b.sees("[data-key=billing]", "ready")
 	b.sees("[data-fact='Failover loses']", "nothing")
 	source.create("taken", 1)
+	command(t, "a\n", "kcat", "-b", source.Kafka[0], "-P", "-t", "taken") // an empty namesake is no loss
 	b.sees("[data-fact='Failover loses']", "topics")
 	b.sees(".findings", "taken")
 	source.etcdctl("put", "/raftsman/default/topics/returns", `{"delete":true}`)
