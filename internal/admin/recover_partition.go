@@ -47,6 +47,8 @@ type SurvivorState struct {
 	// Lacking are the shard's partitions that would restart empty, because this node has missed a split or
 	// merge and has no intact copy of them.
 	Lacking []string `json:"lacking,omitempty"`
+	// Recopies says, for such a node, how often raftsman mirror recopy had emptied the partitions that it has.
+	Recopies int64 `json:"recopies,omitempty"`
 	// Uploaded is set only on request, and in the response to a decision.
 	Uploaded []UploadedRecords `json:"uploaded,omitempty"`
 }
@@ -139,12 +141,13 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 		if seed, ok := o.Replicas.SeedReplica(v, a); ok && o.Replicas.Stateless(a, seed) {
 			seeds := o.Replicas.Seeds(v, a)
 			for _, p := range v.Members(a.ID) {
-				if _, has := seeds[peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}]; !has {
+				one, has := seeds[peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}]
+				if s.Recopies += one.Life; !has {
 					s.Lacking = append(s.Lacking, p.TP().String())
 				}
 			}
 			slices.Sort(s.Lacking)
-			if s.Replica, s.HighWatermark = seed, seeds[id]; !a.Has(seed) {
+			if s.Replica, s.HighWatermark = seed, seeds[id].Next; !a.Has(seed) {
 				s.Members = append(s.Members, Member{Node: o.Self, Replica: seed, Answers: true, Registered: true, Stateless: true})
 			}
 		}

@@ -132,7 +132,7 @@ type NodeStatus struct {
 	// RolledBack are assigned or former replicas that are recovering from a rollback of the node's disk.
 	RolledBack []uint64 `json:"rolled_back,omitempty"`
 	// Stateless are assigned replicas of shards without a leader that have missed the shard's split or merge.
-	// Each has the sum of the next offsets in the node's earlier copies of its partitions.
+	// Each has the sum of the next offsets in the node's earlier copies of its partitions, plus 2^44 for each recopy.
 	Stateless map[uint64]int64 `json:"stateless,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`

@@ -22,29 +22,43 @@ func (r *Manager) intactCopies(v *cluster.View, g cluster.RaftGroup) map[uint32]
 	return copies
 }
 
-// Seeds returns the next offsets of the partitions that this node could recover a shard with, without a
+// A Seed says how far a node has got in a partition.
+type Seed struct {
+	Life int64 // see seglog.Log.Rewind
+	Next int64
+}
+
+func seedOf(c partition.Copy) Seed { return Seed{c.Manifest.Log.Life(), c.Manifest.Log.Next} }
+
+// rank orders seeds, and their sums. A log from before a recopy is the older one, even if it is longer.
+func (s Seed) rank() int64 { return s.Life<<44 + s.Next }
+
+// Seeds returns the partitions that this node could recover a shard with, without a
 // replica of that shard. During a split or merge these are still in their sources, whose raft logs may
 // have more.
-func (r *Manager) Seeds(v *cluster.View, g cluster.RaftGroup) map[peers.PartitionID]int64 {
-	next := make(map[peers.PartitionID]int64)
+func (r *Manager) Seeds(v *cluster.View, g cluster.RaftGroup) map[peers.PartitionID]Seed {
+	seeds := make(map[peers.PartitionID]Seed)
 	for _, c := range r.intactCopies(v, g) {
-		next[idOf(c.Identity)] = c.Manifest.Log.Next
+		seeds[idOf(c.Identity)] = seedOf(c)
 	}
 	if g.Split == nil || g.Recovered != nil {
-		return next
+		return seeds
 	}
 	for source, partitions := range g.Split.Sources() {
 		for _, o := range r.openOf(source) {
 			for _, p := range partitions {
-				id, offsets := peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}, partition.Offsets{}
+				id, seed := peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}, Seed{}
 				if applied, ok := r.byReplica(id, o.ID); ok {
-					offsets, _ = applied.Offsets()
+					offsets, _ := applied.Offsets()
+					seed = Seed{applied.Storage().Life(), offsets.HighWatermark}
 				}
-				next[id] = max(next[id], offsets.HighWatermark)
+				if seed.rank() >= seeds[id].rank() {
+					seeds[id] = seed
+				}
 			}
 		}
 	}
-	return next
+	return seeds
 }
 
 // SeedReplica returns the id under which this node's Seeds survive: that of its replica of the shard, or
@@ -76,7 +90,7 @@ func (r *Manager) statelessStatus(v *cluster.View) (all map[uint64]int64) {
 		}
 		all[replica] = 0
 		for _, c := range r.intactCopies(v, g) {
-			all[replica] += c.Manifest.Log.Next
+			all[replica] += seedOf(c).rank()
 		}
 	}
 	return all

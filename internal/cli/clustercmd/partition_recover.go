@@ -176,16 +176,18 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 	// In a split, the new shard has all that its source has of the partition.
 	newest := slices.MaxFunc(r.Survivors, func(a, b node.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
 	r.Survivors = slices.DeleteFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Shard != newest })
-	slices.SortFunc(r.Survivors, func(a, b node.SurvivorState) int {
-		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex),
-			len(a.Lacking)-len(b.Lacking), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
-	})
+	slices.SortFunc(r.Survivors, bestFirst)
 	for _, m := range r.Survivors[0].Members {
 		if !slices.ContainsFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Replica == m.Replica }) {
 			r.Missing = append(r.Missing, m)
 		}
 	}
 	return r, nil
+}
+
+func bestFirst(a, b node.SurvivorState) int {
+	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), len(a.Lacking)-len(b.Lacking),
+		cmp.Compare(b.Recopies, a.Recopies), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
 }
 
 // choose returns the survivor that the operator named, or the best one; without any the
@@ -310,6 +312,9 @@ func (r *recoverResult) table(w io.Writer) {
 		}
 		if s.LastIndex == 0 && s.Shard != 0 {
 			state += ", as of before a split or merge"
+		}
+		if s.Recopies < r.Survivors[0].Recopies && len(s.Lacking) == 0 {
+			state += ", missed a mirror recopy"
 		}
 		output.Cells(w, s.Node, s.Replica, s.LastTerm, s.LastIndex, s.HighWatermark, state)
 	}
