@@ -231,3 +231,26 @@ func TestRecopyLeavesGroupsToTheMirror(t *testing.T) {
 		return err == nil && len(offsets) == 0
 	})
 }
+
+func TestRecopyKeepsWhatTheSourceLosesMeanwhile(t *testing.T) {
+	d := startDrill(t)
+	a, b := d.primary, d.standby
+	b.status("a", `"copied":1`)
+	b.post("a/promote", `{"force":true}`, "promoting")
+	b.write("a", 0, 1)
+	a.write("a", 0, 1)
+	d.run("", "<nil>")
+	saving := false
+	driver := recopy.Driver{Dir: "/saved", FS: vfs.NewMem(), Note: func(string) { saving = true }, Connect: func(int) (*kgo.Client, error) { return a.Client(), nil }}
+	driver.Call = func(ctx context.Context, req recopy.Request) (recopy.Response, error) {
+		resp, err := a.callRecopy(ctx, req)
+		if saving && err == nil { // as after a recovery at the source
+			resp.Partitions[0].From = 0
+		}
+		return resp, err
+	}
+	all, err := driver.Run(t.Context(), recopy.Request{})
+	a.must(all, err)
+	a.must(nil, contains(all[0].Refused, "lacks records from offset 0"))
+	a.recopy(vfs.NewMem(), 0, "Recopies:1 Emptying:false} Emptied:true")
+}

@@ -57,6 +57,9 @@ func (d *Driver) Run(ctx context.Context, selection Request) ([]*Outcome, error)
 		if err := d.prepare(ctx, unprepared); err != nil {
 			return all, err
 		}
+		if err := d.recheck(ctx, selection, unprepared); err != nil {
+			return all, fmt.Errorf("nothing was emptied: %w", err)
+		}
 	}
 	for some := range slices.Chunk(all, targetsPerRequest) {
 		if err := d.empty(ctx, slices.Clone(some)); err != nil {
@@ -86,6 +89,21 @@ func (d *Driver) prepare(ctx context.Context, all []*Outcome) error {
 		return fmt.Errorf("nothing was emptied: %w", err)
 	}
 	return nil
+}
+
+// recheck refuses the partitions whose source has lost records during the confirmation or the saving, which can take hours.
+func (d *Driver) recheck(ctx context.Context, selection Request, prepared []*Outcome) error {
+	listed, err := d.Call(ctx, selection)
+	from := make(map[Target]int64, len(listed.Partitions))
+	for _, p := range listed.Partitions {
+		from[p.Target] = p.From
+	}
+	for _, o := range prepared {
+		if now, ok := from[o.Target]; ok && now < o.From {
+			o.Refused = fmt.Sprintf("the source now lacks records from offset %d on: run the command again", now)
+		}
+	}
+	return err
 }
 
 // empty repeats the request until the leaders report its result.
