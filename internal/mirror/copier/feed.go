@@ -167,9 +167,14 @@ func (f *feed) follow(sent time.Time, held *slot) (position partition.SourcePosi
 	if f.stage == unverified || f.retired.Load() || f.stage == comparing && f.sourceEnd <= f.next {
 		return position
 	}
-	position = f.observe(f.sourceStart, f.sourceEnd, f.leaderEpoch, sent.UnixMilli()).Merge(f.stored)
+	stored := corrected(f.stored, sent.UnixMilli())
+	position = f.observe(f.sourceStart, f.sourceEnd, f.leaderEpoch, sent.UnixMilli()).Merge(stored)
 	if f.stage == comparing {
 		return position
+	}
+	if stored != f.stored && f.router.copier.opts.Store.View().SwitchLevel() == nil {
+		f.stored = stored
+		f.store(partition.MirrorStep{Restamp: true, SourcePosition: position}, nil, held)
 	}
 	start := min(f.sourceStart, f.next) // a batch may span the source's log start
 	if f.sourceStart == f.sourceEnd {

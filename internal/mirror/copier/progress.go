@@ -17,6 +17,8 @@ const (
 	// haltAfter is how long an obstacle must last before it is reported as a halt. A broker's metadata
 	// can be behind for a moment.
 	haltAfter = 3 * time.Second
+	// maxSkew is how far a time of catching up may be in the future, because leaders' clocks differ.
+	maxSkew = time.Minute
 )
 
 // An obstacle halts a partition for as long as it lasts. Unlike a divergence, it is found again at
@@ -75,6 +77,15 @@ func (p *progress) advanced() {
 	p.problem = nil
 }
 
+// corrected moves a time of catching up from the future as far into the past. The true time is unknown. This
+// way a small correction of the clock halts nothing, and after a large one no gap passes until the copy is current.
+func corrected(s partition.SourcePosition, now int64) partition.SourcePosition {
+	if ahead := s.CaughtUp - now; ahead > maxSkew.Milliseconds() {
+		s.CaughtUp = max(now-ahead, 1)
+	}
+	return s
+}
+
 // observe records the source's log as of a time in Unix ms, and returns the resulting position.
 func (p *progress) observe(start, end int64, epoch int32, at int64) partition.SourcePosition {
 	local := p.mirror.Progress()
@@ -92,7 +103,7 @@ func (p *progress) observe(start, end int64, epoch int32, at int64) partition.So
 	if p.problem == nil || !errors.As(p.problem, new(recordsError)) {
 		p.problem, p.responded, p.since = nil, true, time.Now()
 	}
-	p.start, p.end, p.position = start, end, p.position.Merge(local.SourcePosition).Merge(seen)
+	p.start, p.end, p.position = start, end, corrected(p.position, at).Merge(corrected(local.SourcePosition, at)).Merge(corrected(seen, at))
 	return p.position
 }
 
@@ -106,7 +117,8 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 	local := p.mirror.Progress()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	position := p.position.Merge(local.SourcePosition)
+	now := p.now()
+	position := p.position.Merge(corrected(local.SourcePosition, now.UnixMilli()))
 	r = report.Partition{
 		Topic: p.topic, Partition: p.index, Start: local.Offsets.Start, End: local.Offsets.HighWatermark,
 		Synced: position.Synced, Missed: local.Missed, OpenTransactions: local.OpenTransactions, Generation: local.Generation,
@@ -131,7 +143,7 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 		position.SourceEnd = max(p.end, r.End)
 		r.Lag, r.LagSeconds = new(max(position.SourceEnd-max(r.End, p.start), 0)), new(0.0)
 		if *r.Lag > 0 && position.CaughtUp > 0 {
-			*r.LagSeconds = max(p.now().Sub(time.UnixMilli(position.CaughtUp)).Seconds(), 0)
+			*r.LagSeconds = max(now.Sub(time.UnixMilli(position.CaughtUp)).Seconds(), 0)
 		}
 	default:
 	}

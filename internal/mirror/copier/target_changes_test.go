@@ -44,6 +44,28 @@ func TestTimeBehindTheSource(t *testing.T) {
 	s.await(report.Halted, 0, 7, "compacted offset 7")
 }
 
+func TestTimeBehindAfterAClockWasAhead(t *testing.T) {
+	t.Parallel()
+	var days atomic.Int64 // delete.retention.ms is one day
+	days.Store(3)
+	s := startScene(t, "compacted", testcluster.Start(t, 1, func(cfg *node.Config) {
+		cfg.Clock = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
+	}))
+	s.awaitFetches()
+	days.Store(0)
+	s.awaitFetches()
+	s.change(func(l *sourceLog) { l.crowded = true; l.add("e") })
+	s.awaitLag(1)
+	s.follows(func(l *sourceLog) { l.crowded = false; l.end++; l.add("f") })
+
+	// The next leader could not tell that the first stamp was wrong.
+	s.target.Stop(1)
+	days.Store(3)
+	s.change(func(l *sourceLog) { l.end++; l.add("g") })
+	s.target.Restart(1)
+	s.await(report.Halted, 0, 7, "compacted offset 7")
+}
+
 type fillableDisk struct {
 	vfs.FS
 	full atomic.Bool

@@ -62,7 +62,7 @@ func MirroredBatchOf(b record.Batch) MirroredBatch {
 	return MirroredBatch{b.BaseOffset(), b.LastOffset() + 1, b.LeaderEpoch(), int32(len(b)), b.CRC()}
 }
 
-// SourcePosition is what a leader has learned about the source. No field ever falls.
+// SourcePosition is what a leader has learned about the source. No field falls, except by MirrorStep.Restamp.
 type SourcePosition struct {
 	SourceEnd   int64 `json:"end,omitempty"`   // the source's high watermark
 	SourceEpoch int32 `json:"epoch,omitempty"` // the source's leader epoch
@@ -98,6 +98,8 @@ type MirrorStep struct {
 	// Verified or DivergedAt, which comes with Halt, is the first step of an unverified partition.
 	Verified   bool   `json:"verified,omitempty"`
 	DivergedAt *int64 `json:"diverged_at,omitempty"`
+	// Restamp replaces a CaughtUp from a clock that was ahead. It needs featurelevel.Switches.
+	Restamp bool `json:"restamp,omitempty"`
 	SourcePosition
 }
 
@@ -217,6 +219,9 @@ func (p *Partition) applyFetched(s *MirrorState, step MirrorStep, e entry) error
 	}
 	if step.Start > p.state.tiers.Start {
 		p.raiseStart(step.Start)
+	}
+	if step.Restamp {
+		s.CaughtUp = step.CaughtUp
 	}
 	s.Halted, s.SourcePosition = step.Halt, s.Merge(step.SourcePosition)
 	return nil
