@@ -27,11 +27,12 @@ func (r *Manager) adoptionsPath(note *cluster.Recovery) string {
 
 // Survivor describes what this node has of a partition, in a replica or as an earlier copy.
 func (r *Manager) Survivor(id partition.Identity) (s partition.Survivor) {
+	var life int64
 	if c, ok := r.earlier(id); ok && !c.Corrupt {
-		s = c.Manifest.Survivor()
+		s, life = c.Manifest.Survivor(), c.Manifest.Log.Life()
 	}
 	if p, ok := r.Get(idOf(id)); ok {
-		if open := p.Tier().Survivor(); open.Next >= s.Next {
+		if open := p.Tier().Survivor(); (Seed{p.Storage().Life(), open.Next}).rank() >= (Seed{life, s.Next}).rank() {
 			return open
 		}
 	}
