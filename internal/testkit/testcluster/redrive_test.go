@@ -3,6 +3,7 @@ package testcluster
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -120,7 +121,7 @@ func TestRedrive(t *testing.T) {
 	q.redrives("--execute", exitcode.Refused, "the partition is gone")
 	q.filledLetterQueue("jobs", 1, 11, true)
 	q.work(q.worker(), 11, nil)
-	q.redrives("--execute", exitcode.Refused, "no longer has the records of 2")
+	q.redrives("--execute", exitcode.Refused, "no longer has the records of 1")
 	q.redrives("--skip-before @2100-01-01T00:00:00Z", 0, "jobs 0 2 0 0 0 2 0 0 0")
 	q.redrives("--execute --skip-missing", 0, "jobs 0 2 0 1 0 1 0 0 0")
 	q.configure(map[string]string{})
@@ -170,6 +171,88 @@ func TestRedriveWithInterruptions(t *testing.T) {
 	q.Etcd.Stop()
 	run(1000, func(int) bool { return true })
 	work(1000, nil)
+}
+
+func TestRedriveWaitsForWorkers(t *testing.T) {
+	t.Parallel()
+	const jobs = sharestate.MaxRedriveRanges + 2000
+	s := startLetterCluster(t)
+	s.create("jobs", 1)
+	for range 2 * jobs {
+		s.client.Produce(t.Context(), &kgo.Record{Topic: "jobs"}, nil)
+	}
+	mustSucceed(t, s.client.Flush(t.Context()))
+	q := s.letterQueue("jobs", false)
+	q.createDestination(1)
+	worker := q.worker()
+	q.work(worker, 2*jobs, func(r *kgo.Record) bool { return r.Offset%2 == 0 })
+	worker.Close()
+	q.redrives("--execute --timeout 2s", exitcode.Failed, "jobs 0 27000 25000 0 0 0 0 2000 0", "when the workers have finished")
+	ended := make(chan error, 1)
+	go func() {
+		_, err := redrive.Run(t.Context(), q.client, redrive.Options{Group: q.name, Execute: true})
+		ended <- err
+	}()
+	q.work(q.worker(), jobs, nil)
+	mustSucceed(t, <-ended)
+}
+
+func TestRedriveOfOldRecords(t *testing.T) {
+	t.Parallel()
+	s := startLetterCluster(t)
+	rejected := func(name string, n int) letterQueue {
+		q := s.letterQueue(name, true)
+		q.createDestination(1)
+		worker := q.worker()
+		defer worker.Close()
+		q.work(worker, n, func(r *kgo.Record) bool { return r.Offset < 4 })
+		return q
+	}
+	s.createTiered("cold", 1)
+	s.write("cold", 4)
+	cold := rejected("cold", 4)
+	s.writeCold("cold", 2)
+	cold.redrives("--execute", 0, "cold 0 4 4 0 0 0 0 0 0")
+	cold.work(cold.worker(), cold.size(), nil)
+
+	// Compaction removes three jobs, whose copies do not fit into one batch.
+	s.create("table", 1)
+	for _, key := range []string{"a", "b", "c", "d", "b", "c", "d"} {
+		value := make([]byte, 1000)
+		rand.Read(value)
+		mustSucceed(t, s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "table", Key: []byte(key), Value: value}).FirstErr())
+	}
+	table := rejected("table", 7)
+	mustSucceed(t, s.alterSettings("table", "cleanup.policy=compact segment.ms=1 min.cleanable.dirty.ratio=0 max.message.bytes=1500"))
+	testwait.True(t, "the compaction", func() bool {
+		got, err := redrive.Run(t.Context(), s.client, redrive.Options{Group: "table"})
+		return err == nil && got.Partitions[0].Missing == 3
+	})
+	table.redrives("--execute --append-missing", 0, "table 0 4 1 0 3 0 0 0 0")
+	table.work(table.worker(), 4, nil)
+}
+
+func TestRedriveReachesMirror(t *testing.T) {
+	t.Parallel()
+	q, copied := startLetterCluster(t).filledLetterQueue("jobs", 1, 10, false), letterQueue{startTiered(t, 1), "jobs"}
+	q.createDestination(1)
+	worker := q.worker()
+	q.work(worker, 10, func(r *kgo.Record) bool { return r.Offset%4 == 1 })
+	worker.Close()
+	awaitCopy := func(start, lag int64) {
+		t.Helper()
+		testwait.True(t, "the copy of the group", func() bool {
+			described, _ := copied.admin.DescribeShareGroupOffsets(t.Context(), q.name)
+			o := described[q.name].Offsets[q.name][0]
+			return o.StartOffset == start && o.Lag == lag
+		})
+	}
+	copied.copyFrom(q.sharded, "")
+	copied.awaitBoundsOf(q.sharded, "dlq.jobs")
+	awaitCopy(10, 0)
+	copied.redrives("--execute --dead-letter-topic dlq.jobs", exitcode.Refused, "redrive in the source cluster")
+	q.redrives("--execute", 0)
+	awaitCopy(1, 3)
 }
 
 func testRedriveAccess(t *testing.T, s *secured) {
