@@ -31,12 +31,13 @@ type Redrives struct {
 	Token uint64 `json:"token"` // of the last change, so that it can be repeated
 	// Marks identify the last used letter in each partition of the dead-letter topic. Only package redrive reads them.
 	Marks []uint64 `json:"marks,omitempty"`
-	// End is the highest start that a redrive has lowered. Below it, the window passes over finished offsets.
+	// End is the highest start that a redrive has lowered, or the end of the ranges that a mirror or a
+	// restore has brought. While the start is below it, the window passes over finished offsets.
 	End int64 `json:"end,omitempty"`
 }
 
 func (r Redrives) size() int64 {
-	if r.Count == 0 {
+	if r.Count == 0 && r.End == 0 {
 		return 0
 	}
 	return redrivesBytes + markBytes*int64(len(r.Marks))

@@ -89,9 +89,15 @@ func TestRedriveIsBounded(t *testing.T) {
 
 func TestRedrivenJobDoesNotStopTheWindow(t *testing.T) {
 	g, _ := (&Group{Start: 1e6}).Redriven(redriveOf(1, 3), 0)
-	a := new(Locks).Acquire(g, Settings{DeliveryLimit: 5, Window: 100}, Request{MaxRecords: 500, RecordLimit: true}, g.Start, false, time.Time{})
-	a.Offer(0, 2e6, true)
-	if want := []Range{{3, 4, 1, Available}, {1e6, 1e6 + 99, 1, Available}}; !reflect.DeepEqual(a.Acquired, want) {
-		t.Errorf("acquired %v", a.Acquired)
+	var copied State
+	if err := copied.Apply(Change{Op: Reset, Epoch: Epoch{Counter: 1}, Start: g.Start, Ranges: g.Ranges}, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	for _, g := range append(copied.Groups, g) {
+		a := new(Locks).Acquire(g, Settings{DeliveryLimit: 5, Window: 100}, Request{MaxRecords: 500, RecordLimit: true}, g.Start, false, time.Time{})
+		a.Offer(0, 2e6, true)
+		if want := []Range{{3, 4, 1, Available}, {1e6, 1e6 + 99, 1, Available}}; !reflect.DeepEqual(a.Acquired, want) {
+			t.Errorf("acquired %v", a.Acquired)
+		}
 	}
 }

@@ -164,7 +164,9 @@ func (s *State) command(c Change, g *Group, now int64) error {
 		next = g.With(c.Start, nil)
 	}
 	if c.Op == Reset && c.Start != Unset {
-		next = next.With(Unset, c.Ranges)
+		if next = next.With(Unset, c.Ranges); len(next.Ranges) > 0 { // they may have been copied during a redrive
+			next.Redrives.End = next.Ranges[len(next.Ranges)-1].End
+		}
 	}
 	next.Epoch = c.Epoch
 	s.put(next)
