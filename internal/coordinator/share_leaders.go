@@ -201,7 +201,7 @@ func (s *shareLeaders) query(p *partition.Partition, q shareQuestion, item share
 		r.Report = s.g.ShareReport(p, g)
 	}
 	if item.AsksFinished {
-		r.Finished = g.Finished()
+		r.Finished, r.Reopens = g.Finished(), g.Redrives.Count > 0 || p.Mirror().Active() // a mirror passes its source's on
 	}
 	return r
 }

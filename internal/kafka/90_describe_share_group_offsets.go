@@ -71,6 +71,9 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 			p.StartOffset, p.Lag, p.LeaderEpoch = r.Start, r.Lag, r.LeaderEpoch
 			clientutil.SetShareReport(&p, r.Report)
 			clientutil.SetFinished(&p.UnknownTags, r.Finished.Within(&c.room, r.Start))
+			if r.Reopens {
+				clientutil.SetReopens(&p)
+			}
 		} else if r.Code != kerr.UnknownTopicOrPartition.Code {
 			p.ErrorCode, p.ErrorMessage = r.Code, shareResultMessage(r)
 		}

@@ -40,7 +40,7 @@ func TestAcknowledgementsFollow(t *testing.T) {
 			return clientutil.ShareProgress(t.Context(), client, []string{"q"})["q"].At["a"][0].Metadata == progress(marks).Metadata
 		})
 	}
-	for _, marks := range []string{"x.x...", "x.xxx.", "x.x.x.", "xxxxxx", ".xxxxx", "x....."} { // some reopen offsets, like a redrive
+	for _, marks := range []string{"x.x...", "x.xxx.", "x.x.x.", "x....."} { // some reopen offsets, like a redrive
 		set(a, marks)
 		await(b, marks)
 	}
@@ -51,7 +51,7 @@ func TestAcknowledgementsFollow(t *testing.T) {
 		set(a, start+".")
 		await(b, start+"x")
 	}
-	for _, marks := range []string{"xxx.xx", ".xx..."} {
+	for _, marks := range []string{"xxx.xx", "xxx.x."} {
 		set(a, marks)
 		await(b, marks)
 	}

@@ -28,8 +28,9 @@ type MirrorCommit struct {
 	Expected []int64
 	Remove   bool // deletes the offsets instead, except a client's own
 	// Finished, if it is not nil, has a share group's sets in the request's order. A known one replaces the
-	// partition's state, even by a lower start, unless that would undo the work of clients here.
+	// partition's state, unless that would undo the work of clients here. It lowers the start only with Reopens or Expected.
 	Finished []share.Finished
+	Reopens  []bool // for each of Finished; see ShareResult
 }
 
 func (c MirrorCommit) replaces() bool { return c.Expected != nil }

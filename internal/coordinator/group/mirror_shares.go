@@ -86,6 +86,7 @@ func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, worked
 		// An equal state of a client's is taken over, or a later redrive would make it look like work done here.
 		replace := p.Finished != "" && (p.Finished != p.Result.Finished || own) && p.Result.Code == 0 && !p.Result.Archiving && !worked[p.TopicID]
 		if req.Finished != nil {
+			replace = replace && (req.Reopens[i] || req.replaces() || p.Finished.From(p.Start).Start >= stored)
 			resp.Sums, resp.Replaced = append(resp.Sums, p.Result.Finished.Sum()), append(resp.Replaced, replace)
 		}
 		switch {

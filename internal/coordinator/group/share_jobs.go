@@ -55,6 +55,7 @@ type ShareResult struct {
 	LeaderEpoch int32 `json:"leader_epoch,omitempty"`
 
 	Finished share.Finished `json:"finished,omitempty"` // on request
+	Reopens  bool           `json:"reopens,omitempty"`  // with Finished: a redrive may have lowered the start
 	Report   *share.Report  `json:"report,omitempty"`   // if the query has asked for it
 
 	// The result of a share.Redrive without a change.

@@ -17,6 +17,8 @@ type GroupOffsets struct {
 	// At has -1 where a share group has not fetched yet, and an error where the leader did not respond.
 	At  kadm.OffsetResponses
 	Err error
+	// Reopens, from ShareProgress, has the partitions in which a redrive may have lowered the start.
+	Reopens kadm.TopicsSet
 
 	shares kadm.ShareOffsets // nil for a consumer group
 }

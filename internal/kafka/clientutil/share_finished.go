@@ -18,6 +18,14 @@ import (
 // AlterShareGroupOffsets requests. An empty one in a group of a DescribeShareGroupOffsets request asks for it.
 const tagFinished = 10003
 
+// tagReopens is an empty field beside tagFinished in a response.
+const tagReopens = 10013
+
+// SetReopens adds a partition to GroupOffsets.Reopens.
+func SetReopens(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) {
+	p.UnknownTags.Set(tagReopens, nil)
+}
+
 // AsksFinished reports whether a request is one of ShareProgress.
 func AsksFinished(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 	return hasTag(&g.UnknownTags, tagFinished)
@@ -76,6 +84,9 @@ func progressOf(g kmsg.DescribeShareGroupOffsetsResponseGroup) GroupOffsets {
 			o := kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: -1, LeaderEpoch: -1}
 			if p.ErrorCode == 0 {
 				o.At, o.Metadata = p.StartOffset, string(FinishedOf(&p.UnknownTags))
+			}
+			if hasTag(&p.UnknownTags, tagReopens) {
+				all.Reopens.Add(t.Topic, p.Partition)
 			}
 			all.At.Add(kadm.OffsetResponse{Offset: o, Err: kerr.ErrorForCode(p.ErrorCode)})
 		}

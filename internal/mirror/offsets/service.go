@@ -16,7 +16,7 @@
 // A Follower has no durable state, and its messages may be repeated, or come from a former controller. A plain
 // mirror only raises offsets. In a switch and after a reversal they are replaced, so a message then names the
 // offsets that it expects, the topics' generations and the revision of the mirror's key. A share group's
-// finished offsets are always replaced, because a redrive reopens some.
+// finished offsets are replaced by a plain mirror too, but only a redrive lowers its start.
 package offsets
 
 import (
@@ -107,6 +107,7 @@ type entry struct {
 	Expected   int64 `json:"expected,omitempty"` // the stored offset, with Replace
 
 	Finished share.Finished `json:"finished,omitempty"`
+	Reopens  bool           `json:"reopens,omitempty"`
 }
 
 // outcome is a group.MirrorResponse.
@@ -286,7 +287,7 @@ func (s *Service) submit(v *cluster.View, msg message, c commit, done coordinato
 			req.Expected = append(req.Expected, e.Expected)
 		}
 		if c.Finished {
-			req.Finished = append(req.Finished, e.Finished)
+			req.Finished, req.Reopens = append(req.Finished, e.Finished), append(req.Reopens, e.Reopens)
 		}
 		p := kmsg.OffsetCommitRequestTopicPartition{Partition: e.Partition, Offset: e.Offset, Metadata: new(string(e.Metadata))}
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: e.Topic, TopicID: e.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}})

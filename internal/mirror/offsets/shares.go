@@ -31,7 +31,7 @@ func (r *round) readShareGroups(ctx context.Context, client *kgo.Client, listed 
 				o.Metadata = ""
 			}
 			if o.At >= 0 {
-				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, finished: share.Finished(o.Metadata)}
+				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, finished: share.Finished(o.Metadata), reopens: fetched.Reopens.Lookup(o.Topic, o.Partition)}
 			} else if r.mirrors(o.Topic) {
 				fetched.Err = cmp.Or(fetched.Err, o.Err)
 			}

@@ -46,6 +46,7 @@ type position struct {
 	metadata string
 	unstable bool           // a transaction has a later one
 	finished share.Finished // of a share group, if both clusters support it
+	reopens  bool           // a redrive may have lowered the offset
 }
 
 type sourceGroup struct {

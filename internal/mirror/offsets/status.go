@@ -60,7 +60,7 @@ func (r *round) compare(c commit, o outcome) (d comparison) {
 			}
 		case higher && r.replaces() && (!at.own || overrules && !o.InUse):
 			d.excess = append(d.excess, p)
-		case offsets[p].finished != "" && !at.own && !o.InUse && at.sum != r.finished(p, offsets[p], want).Sum():
+		case offsets[p].finished != "" && (!higher || offsets[p].reopens) && !at.own && !o.InUse && at.sum != r.finished(p, offsets[p], want).Sum():
 			d.behind = append(d.behind, p)
 		case offsets[p].unstable:
 			d.unstable = append(d.unstable, p)
