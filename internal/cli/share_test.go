@@ -63,7 +63,7 @@ func TestShareGroups(t *testing.T) {
 	expectWords(t, "group list", "4 classic q Stable share 1 2 share")
 	responds("/api/dashboard/groups", "", `"group_type":"share","coordinator":1,"members":1,"partitions":1,"lag":2`)
 	responds("/api/dashboard/group?name=q", "", `"committed":2,"end":5,"lag":2,"members":1`)
-	responds("/raftsman.v1.GroupService/DescribeGroup", `{"group":"q"}`, `"committed":"2","end":"5","lag":"2"`)
+	responds("/raftsman.v1.GroupService/DescribeGroup", `{"group":"q"}`, `"committed":"2","end":"5","lag":"2","queue":{"inFlight":"2"`)
 	responds("/metrics", "", `raftsman_group_lag_records{group="q",topic="jobs"}2`)
 	for line, why := range map[string]string{
 		"group reset q --to start":             "stop them first",

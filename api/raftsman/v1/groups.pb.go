@@ -349,6 +349,7 @@ type GroupOffset struct {
 	Committed     int64                  `protobuf:"varint,3,opt,name=committed,proto3" json:"committed,omitempty"` // -1: nothing
 	End           int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`             // -1: not known now
 	Lag           int64                  `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`             // -1: not known now
+	Queue         *QueueReport           `protobuf:"bytes,6,opt,name=queue,proto3" json:"queue,omitempty"`          // of a share group, unless it is not known now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +419,98 @@ func (x *GroupOffset) GetLag() int64 {
 	return 0
 }
 
+func (x *GroupOffset) GetQueue() *QueueReport {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+// QueueReport counts a share group's records in one partition.
+type QueueReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	InFlight      int64                  `protobuf:"varint,1,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`            // held by members
+	Waiting       int64                  `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`                              // for their back-off to end
+	OldestAgeMs   int64                  `protobuf:"varint,3,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"` // of the oldest unfinished record; -1: none was found
+	Dropped       int64                  `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`                              // rejected or exhausted without a dead-letter topic; -1: not counted below feature level 7
+	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`                              // by retention or a trim, before they were done
+	LastLossAt    int64                  `protobuf:"varint,6,opt,name=last_loss_at,json=lastLossAt,proto3" json:"last_loss_at,omitempty"`    // Unix ms; 0: never
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueueReport) Reset() {
+	*x = QueueReport{}
+	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueReport) ProtoMessage() {}
+
+func (x *QueueReport) ProtoReflect() protoreflect.Message {
+	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueReport.ProtoReflect.Descriptor instead.
+func (*QueueReport) Descriptor() ([]byte, []int) {
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *QueueReport) GetInFlight() int64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *QueueReport) GetWaiting() int64 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *QueueReport) GetOldestAgeMs() int64 {
+	if x != nil {
+		return x.OldestAgeMs
+	}
+	return 0
+}
+
+func (x *QueueReport) GetDropped() int64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *QueueReport) GetRemoved() int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
+func (x *QueueReport) GetLastLossAt() int64 {
+	if x != nil {
+		return x.LastLossAt
+	}
+	return 0
+}
+
 type DescribeGroupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *GroupSummary          `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -430,7 +523,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +535,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +548,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{7}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribeGroupResponse) GetGroup() *GroupSummary {
@@ -497,7 +590,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +602,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +615,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{8}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -554,7 +647,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +659,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +672,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{9}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{10}
 }
 
 type ResetGroupRequest struct {
@@ -600,7 +693,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +705,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +718,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{10}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -721,7 +814,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +826,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +839,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{11}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResetGroupResponse) GetOffsets() map[int32]int64 {
@@ -765,7 +858,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +870,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +883,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{12}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -808,7 +901,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +913,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +926,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{13}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{14}
 }
 
 var File_raftsman_v1_groups_proto protoreflect.FileDescriptor
@@ -863,13 +956,22 @@ const file_raftsman_v1_groups_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
-	"partitions\"\x83\x01\n" +
+	"partitions\"\xb3\x01\n" +
 	"\vGroupOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1c\n" +
 	"\tcommitted\x18\x03 \x01(\x03R\tcommitted\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\x03R\x03end\x12\x10\n" +
-	"\x03lag\x18\x05 \x01(\x03R\x03lag\"\xcc\x01\n" +
+	"\x03lag\x18\x05 \x01(\x03R\x03lag\x12.\n" +
+	"\x05queue\x18\x06 \x01(\v2\x18.raftsman.v1.QueueReportR\x05queue\"\xbe\x01\n" +
+	"\vQueueReport\x12\x1b\n" +
+	"\tin_flight\x18\x01 \x01(\x03R\binFlight\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\x03R\awaiting\x12\"\n" +
+	"\roldest_age_ms\x18\x03 \x01(\x03R\voldestAgeMs\x12\x18\n" +
+	"\adropped\x18\x04 \x01(\x03R\adropped\x12\x18\n" +
+	"\aremoved\x18\x05 \x01(\x03R\aremoved\x12 \n" +
+	"\flast_loss_at\x18\x06 \x01(\x03R\n" +
+	"lastLossAt\"\xcc\x01\n" +
 	"\x15DescribeGroupResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.raftsman.v1.GroupSummaryR\x05group\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x122\n" +
@@ -923,7 +1025,7 @@ func file_raftsman_v1_groups_proto_rawDescGZIP() []byte {
 	return file_raftsman_v1_groups_proto_rawDescData
 }
 
-var file_raftsman_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_raftsman_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_raftsman_v1_groups_proto_goTypes = []any{
 	(*ListGroupsRequest)(nil),     // 0: raftsman.v1.ListGroupsRequest
 	(*GroupSummary)(nil),          // 1: raftsman.v1.GroupSummary
@@ -932,43 +1034,45 @@ var file_raftsman_v1_groups_proto_goTypes = []any{
 	(*GroupMember)(nil),           // 4: raftsman.v1.GroupMember
 	(*GroupAssignment)(nil),       // 5: raftsman.v1.GroupAssignment
 	(*GroupOffset)(nil),           // 6: raftsman.v1.GroupOffset
-	(*DescribeGroupResponse)(nil), // 7: raftsman.v1.DescribeGroupResponse
-	(*CommitOffsetsRequest)(nil),  // 8: raftsman.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil), // 9: raftsman.v1.CommitOffsetsResponse
-	(*ResetGroupRequest)(nil),     // 10: raftsman.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),    // 11: raftsman.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),    // 12: raftsman.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),   // 13: raftsman.v1.DeleteGroupResponse
-	nil,                           // 14: raftsman.v1.CommitOffsetsRequest.OffsetsEntry
-	nil,                           // 15: raftsman.v1.ResetGroupResponse.OffsetsEntry
-	(Edge)(0),                     // 16: raftsman.v1.Edge
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*QueueReport)(nil),           // 7: raftsman.v1.QueueReport
+	(*DescribeGroupResponse)(nil), // 8: raftsman.v1.DescribeGroupResponse
+	(*CommitOffsetsRequest)(nil),  // 9: raftsman.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil), // 10: raftsman.v1.CommitOffsetsResponse
+	(*ResetGroupRequest)(nil),     // 11: raftsman.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),    // 12: raftsman.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),    // 13: raftsman.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),   // 14: raftsman.v1.DeleteGroupResponse
+	nil,                           // 15: raftsman.v1.CommitOffsetsRequest.OffsetsEntry
+	nil,                           // 16: raftsman.v1.ResetGroupResponse.OffsetsEntry
+	(Edge)(0),                     // 17: raftsman.v1.Edge
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_raftsman_v1_groups_proto_depIdxs = []int32{
 	1,  // 0: raftsman.v1.ListGroupsResponse.groups:type_name -> raftsman.v1.GroupSummary
 	5,  // 1: raftsman.v1.GroupMember.assigned:type_name -> raftsman.v1.GroupAssignment
-	1,  // 2: raftsman.v1.DescribeGroupResponse.group:type_name -> raftsman.v1.GroupSummary
-	4,  // 3: raftsman.v1.DescribeGroupResponse.members:type_name -> raftsman.v1.GroupMember
-	6,  // 4: raftsman.v1.DescribeGroupResponse.offsets:type_name -> raftsman.v1.GroupOffset
-	14, // 5: raftsman.v1.CommitOffsetsRequest.offsets:type_name -> raftsman.v1.CommitOffsetsRequest.OffsetsEntry
-	16, // 6: raftsman.v1.ResetGroupRequest.edge:type_name -> raftsman.v1.Edge
-	17, // 7: raftsman.v1.ResetGroupRequest.time:type_name -> google.protobuf.Timestamp
-	15, // 8: raftsman.v1.ResetGroupResponse.offsets:type_name -> raftsman.v1.ResetGroupResponse.OffsetsEntry
-	0,  // 9: raftsman.v1.GroupService.ListGroups:input_type -> raftsman.v1.ListGroupsRequest
-	3,  // 10: raftsman.v1.GroupService.DescribeGroup:input_type -> raftsman.v1.DescribeGroupRequest
-	8,  // 11: raftsman.v1.GroupService.CommitOffsets:input_type -> raftsman.v1.CommitOffsetsRequest
-	10, // 12: raftsman.v1.GroupService.ResetGroup:input_type -> raftsman.v1.ResetGroupRequest
-	12, // 13: raftsman.v1.GroupService.DeleteGroup:input_type -> raftsman.v1.DeleteGroupRequest
-	2,  // 14: raftsman.v1.GroupService.ListGroups:output_type -> raftsman.v1.ListGroupsResponse
-	7,  // 15: raftsman.v1.GroupService.DescribeGroup:output_type -> raftsman.v1.DescribeGroupResponse
-	9,  // 16: raftsman.v1.GroupService.CommitOffsets:output_type -> raftsman.v1.CommitOffsetsResponse
-	11, // 17: raftsman.v1.GroupService.ResetGroup:output_type -> raftsman.v1.ResetGroupResponse
-	13, // 18: raftsman.v1.GroupService.DeleteGroup:output_type -> raftsman.v1.DeleteGroupResponse
-	14, // [14:19] is the sub-list for method output_type
-	9,  // [9:14] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	7,  // 2: raftsman.v1.GroupOffset.queue:type_name -> raftsman.v1.QueueReport
+	1,  // 3: raftsman.v1.DescribeGroupResponse.group:type_name -> raftsman.v1.GroupSummary
+	4,  // 4: raftsman.v1.DescribeGroupResponse.members:type_name -> raftsman.v1.GroupMember
+	6,  // 5: raftsman.v1.DescribeGroupResponse.offsets:type_name -> raftsman.v1.GroupOffset
+	15, // 6: raftsman.v1.CommitOffsetsRequest.offsets:type_name -> raftsman.v1.CommitOffsetsRequest.OffsetsEntry
+	17, // 7: raftsman.v1.ResetGroupRequest.edge:type_name -> raftsman.v1.Edge
+	18, // 8: raftsman.v1.ResetGroupRequest.time:type_name -> google.protobuf.Timestamp
+	16, // 9: raftsman.v1.ResetGroupResponse.offsets:type_name -> raftsman.v1.ResetGroupResponse.OffsetsEntry
+	0,  // 10: raftsman.v1.GroupService.ListGroups:input_type -> raftsman.v1.ListGroupsRequest
+	3,  // 11: raftsman.v1.GroupService.DescribeGroup:input_type -> raftsman.v1.DescribeGroupRequest
+	9,  // 12: raftsman.v1.GroupService.CommitOffsets:input_type -> raftsman.v1.CommitOffsetsRequest
+	11, // 13: raftsman.v1.GroupService.ResetGroup:input_type -> raftsman.v1.ResetGroupRequest
+	13, // 14: raftsman.v1.GroupService.DeleteGroup:input_type -> raftsman.v1.DeleteGroupRequest
+	2,  // 15: raftsman.v1.GroupService.ListGroups:output_type -> raftsman.v1.ListGroupsResponse
+	8,  // 16: raftsman.v1.GroupService.DescribeGroup:output_type -> raftsman.v1.DescribeGroupResponse
+	10, // 17: raftsman.v1.GroupService.CommitOffsets:output_type -> raftsman.v1.CommitOffsetsResponse
+	12, // 18: raftsman.v1.GroupService.ResetGroup:output_type -> raftsman.v1.ResetGroupResponse
+	14, // 19: raftsman.v1.GroupService.DeleteGroup:output_type -> raftsman.v1.DeleteGroupResponse
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_raftsman_v1_groups_proto_init() }
@@ -977,7 +1081,7 @@ func file_raftsman_v1_groups_proto_init() {
 		return
 	}
 	file_raftsman_v1_records_proto_init()
-	file_raftsman_v1_groups_proto_msgTypes[10].OneofWrappers = []any{
+	file_raftsman_v1_groups_proto_msgTypes[11].OneofWrappers = []any{
 		(*ResetGroupRequest_Edge)(nil),
 		(*ResetGroupRequest_Time)(nil),
 		(*ResetGroupRequest_Offset)(nil),
@@ -988,7 +1092,7 @@ func file_raftsman_v1_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftsman_v1_groups_proto_rawDesc), len(file_raftsman_v1_groups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -81,15 +81,24 @@ func (h groups) offsets(ctx context.Context, group clientutil.Group) ([]*v1.Grou
 		return nil, fmt.Errorf("group %s: %w", group.Name, err)
 	}
 	positions := committed.Positions(nil)
+	clientutil.AddShareReports(ctx, h.g.admin.kgo, group.Name, positions)
 	positions = clientutil.AddLags(ctx, h.g.admin.Client, positions)[0]
 	var all []*v1.GroupOffset
 	for _, p := range positions {
 		if !h.g.sees(ctx, auth.Describe, auth.Topic(p.Topic)) {
 			continue
 		}
-		all = append(all, &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: orMinusOne(p.Committed), End: orMinusOne(p.End), Lag: orMinusOne(p.Lag)})
+		all = append(all, &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: orMinusOne(p.Committed), End: orMinusOne(p.End), Lag: orMinusOne(p.Lag), Queue: queueReport(p)})
 	}
 	return all, nil
+}
+
+func queueReport(p clientutil.Position) *v1.QueueReport {
+	r := p.Queue
+	if r == nil {
+		return nil
+	}
+	return &v1.QueueReport{InFlight: r.InFlight, Waiting: r.Waiting, OldestAgeMs: orMinusOne(r.OldestAge), Dropped: orMinusOne(r.Dropped), Removed: r.Removed, LastLossAt: r.LastLoss}
 }
 
 func orMinusOne(n *int64) int64 {

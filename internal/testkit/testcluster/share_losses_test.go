@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,6 +27,7 @@ func (q letterQueue) awaitLosses(client *kgo.Client, dropped, removed int) {
 		for cause, want := range map[string]int{"dropped": dropped, "removed": removed} {
 			labels := fmt.Sprintf(`{cause=%q,group=%q,topic=%[2]q}`, cause, q.name)
 			if n, at := q.total("raftsman_group_lost_records"+labels), q.total("raftsman_group_lost_timestamp_seconds"+labels); int(n) != want || (at > 0) != (want > 0) {
+				time.Sleep(2 * time.Second) // scrapes are costly, and the values change every 5 s
 				return fmt.Errorf("%s: %v at %v", labels, n, at)
 			}
 		}
