@@ -107,7 +107,7 @@ func checkShareBackup(t *testing.T) {
 	expectLine(t, 0, "", "group config set q share.auto.offset.reset=latest")
 	expectLine(t, 0, "", "topic delete jobs")
 	expectLine(t, 0, "", restore+" --rename dlq.jobs=dlq.restored", "2 groups")
-	expectWords(t, "group describe q", "START END LAG MEMBERS jobs 0 2 5 3 0")
+	expectWords(t, "group describe q", "START END LAG MEMBERS jobs 0 2 5 2 0") // the accepted record stays done
 	expectWords(t, "group config get q", "dlq.restored group")
 	expectWords(t, "group config get q", "latest group")
 }

@@ -13,7 +13,11 @@ func TestManifestVersions(t *testing.T) {
 	f := func(fields string, want int) {
 		t.Helper()
 		m, err := DecodeManifest(fmt.Appendf(nil, `{"version":9,"segment_bytes":1,%s}`, fields))
-		if got := m.versioned().Version; strings.HasPrefix(fmt.Sprint(err), "manifest") != (want == invalid) || want != invalid && (err != nil || got != want) {
+		got := invalid
+		if err == nil {
+			got = m.versioned().Version
+		}
+		if strings.HasPrefix(fmt.Sprint(err), "manifest") != (want == invalid) || got != want {
 			t.Errorf("got version %d and %v, want %d", got, err, want)
 		}
 	}
