@@ -3,6 +3,7 @@ package clients
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -64,6 +65,10 @@ func (q *queue) awaitEmpty(limit time.Duration) {
 	q.t.Helper()
 	waitFor(q.t, "an empty queue", limit, func() error {
 		described, err := q.adm.DescribeShareGroupOffsets(q.t.Context(), "workers")
+		if _, ok := errors.AsType[*kadm.ShardErrors](err); ok { // for this request, franz-go never forgets a dead coordinator
+			q.cl.Close()
+			q.openClients()
+		}
 		for p, end := range q.ends {
 			if o, _ := described["workers"].Offsets.Lookup("jobs", int32(p)); o.StartOffset != end || o.Lag != 0 {
 				return cmp.Or(err, fmt.Errorf("partition %d is at offset %d of %d, with a lag of %d", p, o.StartOffset, end, o.Lag))
