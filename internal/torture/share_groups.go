@@ -23,8 +23,8 @@ const deadLetterPrefix = "dlq."
 // Lock durations: the least that a cluster allows by default, and the least after client.tune.
 const usualLock, shortLock = 15 * time.Second, time.Second
 
-// The back-off of one group, before stretching. The third wait reaches the maximum.
-const backoff, maxBackoff = 400 * time.Millisecond, time.Second
+// The back-off of one group, before stretching. It outlasts a failover, and the third wait reaches the maximum.
+const backoff, maxBackoff = 1500 * time.Millisecond, 4 * time.Second
 
 // A shareGroup consumes a topic that other clients write.
 type shareGroup struct {
