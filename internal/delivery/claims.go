@@ -31,11 +31,13 @@ type claim struct {
 	// Guarded by claims.mu.
 	granted bool // the member holds nothing at the peers
 	usedAt  time.Time
+	// deliveredAt is the time of the latest delivery, or that of the claim.
+	deliveredAt time.Time
 }
 
 // peerClaims are the members that a peer has claimed.
 type peerClaims struct {
-	members map[member]bool
+	members map[member]notice
 	heard   time.Time
 }
 
@@ -90,7 +92,7 @@ func (cs *claims) allow(w *window, m member, last bool) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for node, p := range cs.peers {
-		if p.members[m] && (!last || node < cs.self) {
+		if _, claimed := p.members[m]; claimed && (!last || node < cs.self) {
 			return false
 		}
 	}
@@ -98,6 +100,30 @@ func (cs *claims) allow(w *window, m member, last bool) bool {
 		return last && c.w == w && c.granted
 	}
 	return !last
+}
+
+// delivered notes that a member has got a last delivery.
+func (cs *claims) delivered(m member) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if c := cs.own[m]; c != nil {
+		c.usedAt, c.deliveredAt = time.Now(), time.Now()
+	}
+}
+
+// activeElsewhere reports whether a peer is giving a member one last delivery after another.
+func (cs *claims) activeElsewhere(m member) bool {
+	if !cs.exist.Load() {
+		return false
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, p := range cs.peers {
+		if p.members[m].Active {
+			return true
+		}
+	}
+	return false
 }
 
 // abandoned notes whether a claim is in use, and reports whether it has not been for too long.
@@ -129,7 +155,7 @@ func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, err
 // claim waits for the peers' first replies, so that an idle member needs no second fetch.
 func (s *Service) claim(w *window, m member) {
 	now, alone := time.Now(), len(s.peers()) == 0
-	c := &claim{member: m, w: w, made: now, usedAt: now, asked: make(chan struct{}), granted: alone}
+	c := &claim{member: m, w: w, made: now, usedAt: now, deliveredAt: now, asked: make(chan struct{}), granted: alone}
 	if s.claims.add(c); !alone {
 		select {
 		case <-c.asked:

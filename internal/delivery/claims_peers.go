@@ -11,13 +11,19 @@ import (
 )
 
 // A node sends all of its claims to all peers when they change, and repeats that while it has any. The
-// message is a JSON list of members, and the reply says for each whether it is busy at that peer.
+// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer.
 const (
 	minClaimPause = 5 * time.Millisecond // between messages; it doubles up to sweepInterval
 	claimTimeout  = time.Second
 	// claimLease is how long a silent peer's claims last, and how long a claim waits for such a peer.
 	claimLease = 3 * time.Second
 )
+
+// A notice tells peers of a claim.
+type notice struct {
+	member
+	Active bool `json:"active,omitempty"` // the claim or its latest delivery is recent
+}
 
 // Peers carry a node's claims to the other nodes.
 type Peers interface {
@@ -36,27 +42,27 @@ func (s *Service) peers() []int32 {
 
 // HandleClaims replaces a peer's claims by those in its message.
 func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
-	var members []member
-	if err := json.Unmarshal(msg, &members); err != nil {
+	var notices []notice
+	if err := json.Unmarshal(msg, &notices); err != nil {
 		return nil, fmt.Errorf("claims of node %d: %w", from, err)
 	}
-	next := peerClaims{map[member]bool{}, time.Now()}
-	for _, m := range members {
-		next.members[m] = true
+	next := peerClaims{map[member]notice{}, time.Now()}
+	for _, n := range notices {
+		next.members[n.member] = n
 	}
 	for m := range s.claims.replace(from, next) {
-		if !next.members[m] {
+		if _, kept := next.members[m]; !kept {
 			s.wake(m.Group)
 		}
 	}
-	busy := make([]bool, len(members))
-	for i, m := range members {
-		busy[i] = s.busy(m)
+	busy := make([]bool, len(notices))
+	for i, n := range notices {
+		busy[i] = s.busy(n.member)
 	}
 	return json.Marshal(busy)
 }
 
-func (cs *claims) replace(node int32, next peerClaims) (before map[member]bool) {
+func (cs *claims) replace(node int32, next peerClaims) (before map[member]notice) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if before, cs.peers[node] = cs.peers[node].members, next; len(next.members) == 0 {
@@ -86,6 +92,17 @@ func (cs *claims) listOwn() []*claim {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return slices.Collect(maps.Values(cs.own))
+}
+
+func (cs *claims) encode(own []*claim) []byte {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	notices := make([]notice, len(own))
+	for i, c := range own {
+		notices[i] = notice{c.member, time.Since(c.deliveredAt) < unusedClaimLife}
+	}
+	msg, _ := json.Marshal(notices) // it has only strings and booleans
+	return msg
 }
 
 // settle stores the peers' verdict on a claim.
@@ -144,12 +161,7 @@ func (s *Service) announce(ctx context.Context, own []*claim) {
 func (s *Service) askPeers(ctx context.Context, own []*claim) [][]bool {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	members := make([]member, len(own))
-	for i, c := range own {
-		members[i] = c.member
-	}
-	msg, _ := json.Marshal(members) // it has only strings
-	nodes := s.peers()
+	msg, nodes := s.claims.encode(own), s.peers()
 	replies := make([][]bool, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {

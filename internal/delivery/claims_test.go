@@ -89,6 +89,16 @@ func TestLowerNodeTakesAMemberOver(t *testing.T) {
 	a.waitFor(1, 3)
 }
 
+func TestFetchesGoToTheClaimingNode(t *testing.T) {
+	a, b, _ := newPair(t, 2, 0)
+	for offset := range int64(2) {
+		a.waitFor(offset, offset+1)
+		testwait.True(t, "b to turn fetches away", func() bool { return b.fetch().Elsewhere })
+		testwait.True(t, "b to let them wait during a long job", func() bool { return !b.fetch().Elsewhere })
+		a.must(a.acknowledge(offset, share.Accept))
+	}
+}
+
 func TestUnusedClaimEnds(t *testing.T) {
 	a, b, _ := newPair(t, 2, 0)
 	a.waitFor(0, 1)

@@ -30,6 +30,8 @@ type Acquired struct {
 	Ranges  []share.Range
 	Records int64
 	Alone   bool // the response should get no other records
+	// Elsewhere says that the member's next record is at another node, so its fetch should not wait here.
+	Elsewhere bool
 	// Pieces are the whole batches with those records, Bytes in all. They are valid until Release.
 	Pieces  [][]byte
 	Bytes   int
@@ -60,9 +62,10 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	settings := s.opts.Settings(f.Group)
 	w.waiters.add(f.Bell) // before the state is read, so that no change is missed
 	offset, last, ok, err := w.next(f, settings)
+	m := member{f.Group, f.Member}
 	f.Isolated = ok && last
-	if admitted, readErr := s.admit(w, member{f.Group, f.Member}, offset, f.Isolated); !admitted || !ok {
-		return Acquired{}, cmp.Or(err, readErr)
+	if admitted, readErr := s.admit(w, m, offset, f.Isolated); !admitted || !ok {
+		return Acquired{Elsewhere: s.claims.activeElsewhere(m)}, cmp.Or(err, readErr)
 	}
 	if err := p.Shares().Confirm(w.leaderEpoch, f.Arrived); err != nil {
 		return Acquired{}, err
@@ -91,6 +94,9 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	if acquired.Records == 0 {
 		got.Data.Release()
 		return Acquired{}, err
+	}
+	if last {
+		s.claims.delivered(m)
 	}
 	p.CountRead(acquired.Bytes)
 	acquired.Release = got.Data.Release

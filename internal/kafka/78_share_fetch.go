@@ -45,10 +45,11 @@ type ShareCall struct {
 	LockMillis int32
 	results    map[SharePartition]*ShareResult
 
-	s       *Server
-	x       *exchange
-	session *shareSession
-	arrived time.Time
+	s         *Server
+	x         *exchange
+	session   *shareSession
+	arrived   time.Time
+	elsewhere bool // see delivery.Acquired
 }
 
 // A ShareResult is what a response says about one partition.

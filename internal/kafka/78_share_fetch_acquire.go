@@ -13,6 +13,9 @@ import (
 // ShareErrorBackoff delays a response that has errors and no records, because clients fetch again at once.
 const ShareErrorBackoff = 250 * time.Millisecond
 
+// elsewhereWait limits the wait of a member that another node has claimed. librdkafka fetches from one node at a time.
+const elsewhereWait = 10 * time.Millisecond
+
 // begin fixes the group's start in the session's new partitions. That cannot wait for their turn in
 // acquire: with share.auto.offset.reset=latest, the records that arrive until then would be skipped.
 //
@@ -46,6 +49,8 @@ func (c *ShareCall) fetch(ctx context.Context) {
 		switch failed, redirected := c.failures(); {
 		case redirected:
 			return
+		case c.elsewhere:
+			deadline = c.arrived.Add(min(c.MaxWait(), elsewhereWait))
 		case failed:
 			deadline = c.arrived.Add(min(c.MaxWait(), ShareErrorBackoff))
 		default:
@@ -133,6 +138,7 @@ func (c *ShareCall) acquireFrom(p SharePartition, f delivery.Fetch) (got deliver
 	part, err := c.lookup(p)
 	if err == nil {
 		got, err = c.s.opts.Shares.Acquire(part, f)
+		c.elsewhere = c.elsewhere || got.Elsewhere
 	}
 	if err != nil {
 		c.Result(p).Err = err
