@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 // unusedClaimLife is how long a member has to fetch a last delivery that is ready for it.
 const unusedClaimLife = 2 * time.Second
+
+// closingTime is how long a member that has ended one session may take to end the others.
+const closingTime = 2 * time.Second
 
 // A member is a worker of a share group.
 type member struct {
@@ -50,6 +54,7 @@ type claims struct {
 	mu    sync.Mutex
 	own   map[member]*claim
 	peers map[int32]peerClaims
+	left  map[member]time.Time // when those that a peer has claimed ended their session here
 }
 
 func (cs *claims) changedLocked() {
@@ -102,6 +107,33 @@ func (cs *claims) allow(w *window, m member, last bool) bool {
 	return !last
 }
 
+// allowsLocked is claims.allow, except that no claim stops an overdue member. It could not become idle otherwise.
+func (w *window) allowsLocked(m member, last bool) bool {
+	if w.locks.Overdue(m.ID) {
+		return !last
+	}
+	return w.claims.allow(w, m, last)
+}
+
+// leave notes the end of a member's session. That frees the member here, but must not grant a peer's
+// claim: a fetch may still wait there, whose response no one reads.
+func (cs *claims) leave(m member) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	maps.DeleteFunc(cs.left, func(_ member, at time.Time) bool { return time.Since(at) >= closingTime })
+	for _, p := range cs.peers {
+		if _, claimed := p.members[m]; claimed {
+			cs.left[m] = time.Now()
+		}
+	}
+}
+
+func (cs *claims) leaving(m member) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return time.Since(cs.left[m]) < closingTime
+}
+
 // delivered notes that a member has got a last delivery.
 func (cs *claims) delivered(m member) {
 	cs.mu.Lock()
@@ -149,7 +181,10 @@ func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, err
 	case c != nil && c.w == w:
 		s.review(c, false)
 	}
-	return s.claims.allow(w, m, last) && (!last || !s.busy(m)), nil
+	w.mu.Lock()
+	allowed := w.allowsLocked(m, last)
+	w.mu.Unlock()
+	return allowed && (!last || !s.busy(m)), nil
 }
 
 // claim waits for the peers' first replies, so that an idle member needs no second fetch.
@@ -171,7 +206,7 @@ func (s *Service) review(c *claim, waits bool) {
 	w.mu.Lock()
 	g, _, err := w.stateLocked()
 	holds := w.locks.HoldsLast(settings, c.ID)
-	needed := err == nil && (holds || w.locks.LastIsNext(g, settings)) && !s.claims.abandoned(c, holds || waits)
+	needed := err == nil && (holds || !w.locks.Overdue(c.ID) && w.locks.LastIsNext(g, settings)) && !s.claims.abandoned(c, holds || waits)
 	if !needed {
 		s.claims.remove(c)
 	}

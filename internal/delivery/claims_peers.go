@@ -57,7 +57,7 @@ func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
 	}
 	busy := make([]bool, len(notices))
 	for i, n := range notices {
-		busy[i] = s.busy(n.member)
+		busy[i] = s.busy(n.member) || s.claims.leaving(n.member)
 	}
 	return json.Marshal(busy)
 }

@@ -99,6 +99,50 @@ func TestFetchesGoToTheClaimingNode(t *testing.T) {
 	}
 }
 
+func TestClosingMemberGetsNoLastDelivery(t *testing.T) {
+	a, b, _ := newPair(t, 0, 1)
+	a.expect(0, 1, 2)
+	b.expect()
+	closed := time.Now()
+	a.service.Release("g", "m")
+	if b.waitFor(0, 1); time.Since(closed) < closingTime {
+		t.Error("the end of a session has granted the claim")
+	}
+}
+
+// expireLocks ends the deliveries as if their time had run out.
+func (r *rig) expireLocks() {
+	w := r.service.all()[0]
+	w.mu.Lock()
+	changes := w.locks.Expire(r.settings, time.Now().Add(r.settings.LockDuration))
+	w.mu.Unlock()
+	r.must(<-w.commit(changes))
+}
+
+func TestOverdueMemberPassesOverLastDeliveries(t *testing.T) {
+	a, b, _ := newPair(t, 2, 0)
+	a.waitFor(0, 1)
+	a.expireLocks()
+	a.expect(2)
+	b.waitFor(0, 3)
+	b.service.Release("g", "m")
+	a.must(a.acknowledge(2, share.Accept))
+	a.waitFor(1, 2)
+}
+
+func TestClaimDoesNotStopAnOverdueMember(t *testing.T) {
+	a, b, _ := newPair(t, 0, 1)
+	a.expect(0, 1, 2)
+	b.expect()
+	a.expireLocks()
+	a.expect(0, 1, 2)
+	for offset := range int64(3) {
+		b.expect()
+		a.must(a.acknowledge(offset, share.Accept))
+	}
+	b.waitFor(0, 1)
+}
+
 func TestUnusedClaimEnds(t *testing.T) {
 	a, b, _ := newPair(t, 2, 0)
 	a.waitFor(0, 1)

@@ -121,7 +121,7 @@ func (w *window) next(f Fetch, s share.Settings) (offset int64, last, ok bool, e
 	w.mu.Lock()
 	g, o, err := w.stateLocked()
 	if err == nil && g.Start != share.Unset {
-		f.Isolated = w.locks.LastIsNext(g, s)
+		f.Isolated = !w.locks.Overdue(f.Member) && w.locks.LastIsNext(g, s)
 		a := w.locks.Acquire(g, s, f.Request, g.Start, w.p.Shares().Scarce(), f.Arrived)
 		offset, ok = a.Next()
 		w.p.Watch(&w.waiters, o, true)
@@ -139,7 +139,7 @@ func (w *window) take(f Fetch, s share.Settings, offset int64, got partition.Fet
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g, _, err := w.stateLocked()
-	if err != nil || !w.claims.allow(w, member{f.Group, f.Member}, f.Isolated) {
+	if err != nil || !w.allowsLocked(member{f.Group, f.Member}, f.Isolated) {
 		return out, nil, err
 	}
 	a := w.locks.Acquire(g, s, f.Request, offset, w.p.Shares().Scarce(), time.Now())

@@ -53,7 +53,7 @@ type Service struct {
 func New(opts Options) *Service {
 	return &Service{
 		opts: opts, opened: make(chan struct{}, 1), windows: map[string]map[*partition.Partition]*window{},
-		claims: &claims{self: opts.Self, changed: make(chan struct{}, 1), own: map[member]*claim{}, peers: map[int32]peerClaims{}},
+		claims: &claims{self: opts.Self, changed: make(chan struct{}, 1), own: map[member]*claim{}, peers: map[int32]peerClaims{}, left: map[member]time.Time{}},
 	}
 }
 
@@ -174,6 +174,7 @@ func (s *Service) Acknowledge(p *partition.Partition, group, member string, acks
 
 // Release ends all deliveries to a member on this node, and waits until their records are available again.
 func (s *Service) Release(group, id string) {
+	s.claims.leave(member{group, id})
 	var results []<-chan error
 	settings := s.opts.Settings(group)
 	for _, w := range s.windowsOf(group) {

@@ -60,8 +60,18 @@ func (l *Locks) Acquire(g *Group, s Settings, r Request, from int64, scarce bool
 
 // Next returns the offset that would be acquired next, if the request and the window allow one.
 func (a *Acquisition) Next() (offset int64, ok bool) {
-	r := a.locks.free(a.group, a.next)
+	r := a.free()
 	return r.First, a.Records < a.request.MaxRecords && a.room(r, a.window) > 0
+}
+
+// free returns the next range to consider.
+func (a *Acquisition) free() Range {
+	r := a.locks.free(a.group, a.next)
+	for a.settings.last(int(r.Deliveries)+1) && !a.request.Isolated && a.locks.Overdue(a.request.Member) {
+		a.next = r.End // so that Offer does not take it for a gap
+		r = a.locks.free(a.group, a.next)
+	}
+	return r
 }
 
 // room returns how many offsets of a free range may be acquired, if first deliveries end at limit.
@@ -101,7 +111,7 @@ func (a *Acquisition) Offer(first, end int64, deliverable bool) (taken, more boo
 	if _, ok := a.Next(); !ok {
 		return false, !deliverable
 	}
-	for r := a.locks.free(a.group, a.next); r.First < end; r = a.locks.free(a.group, a.next) {
+	for r := a.free(); r.First < end; r = a.free() {
 		n := a.room(r, a.limit)
 		if n <= 0 {
 			return taken, false

@@ -1,6 +1,9 @@
 package share
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// maxSuspects bounds a record's company in its last delivery but one. Few then need a last delivery, which is slow.
@@ -12,10 +15,13 @@ const (
 // last reports whether a record's delivery with that number must be alone in its member.
 func (s Settings) last(delivery int) bool { return delivery >= max(int(s.DeliveryLimit), 3) }
 
+// threshold is the number of deliveries that makes a record a suspect.
+func (s Settings) threshold() int16 { return max(2, (s.DeliveryLimit+1)/2) }
+
 // suspect returns how many offsets of r may be delivered together, or 0 for no limit. From half the
 // delivery limit on they shrink, down to one, so that a poison record does not exhaust its neighbours.
 func (s Settings) suspect(r Range) int64 {
-	threshold := max(2, (s.DeliveryLimit+1)/2)
+	threshold := s.threshold()
 	if r.Deliveries < threshold {
 		return 0
 	}
@@ -29,6 +35,27 @@ func (s Settings) suspect(r Range) int64 {
 	}
 }
 
+// expired counts the records whose locks have run out, and that their member has not acknowledged since.
+// A client that fetches ahead can have several responses of them.
+type expired struct {
+	records int64     // negative if a refusal included records that have yet to expire
+	at      time.Time // of the latest change
+}
+
+// acknowledgeLate notes that a member has finished the records of refused acknowledgements.
+func (l *Locks) acknowledgeLate(member string, acks []Ack, now time.Time) {
+	if e := l.overdue[member]; e.records > 0 {
+		for _, a := range acks {
+			e.records -= a.Last - a.First + 1
+		}
+		l.overdue[member] = expired{e.records, now}
+	}
+}
+
+// Overdue reports whether a member may still be working on expired records. Its requests pass over last
+// deliveries, so that it can show with other records that it is not blocked.
+func (l *Locks) Overdue(member string) bool { return l.overdue[member].records > 0 }
+
 // LastIsNext reports whether the first available record needs a Request that is Isolated.
 func (l *Locks) LastIsNext(g *Group, s Settings) bool {
 	return s.last(int(l.free(g, g.Start).Deliveries) + 1)
@@ -40,10 +67,9 @@ func (l *Locks) HoldsLast(s Settings, member string) bool {
 }
 
 // Busy reports whether a last delivery to a member must wait. It does not wait for renewed records that
-// have deliveries left, because the member would get nothing else for as long as those take.
+// have had few deliveries, because the member would get nothing else for as long as those take.
 func (l *Locks) Busy(s Settings, member string) bool {
-	_, overdue := l.overdue[member]
-	return overdue || slices.ContainsFunc(l.held, func(k lock) bool {
-		return k.heldBy(member) && (k.phase != renewed || s.last(int(k.deliveries)))
+	return l.Overdue(member) || slices.ContainsFunc(l.held, func(k lock) bool {
+		return k.heldBy(member) && (k.phase != renewed || k.deliveries >= s.threshold())
 	})
 }

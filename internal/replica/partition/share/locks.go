@@ -51,9 +51,8 @@ func ValidateAcks(acks []Ack) error {
 // Locks are the offsets of one group that members hold, whose new status is being committed, or that wait
 // for a back-off. Whoever gets ranges from a method commits them, and then calls Unlock and Delay, whatever the result.
 type Locks struct {
-	held []lock // ascending
-	// overdue has the members that have acknowledged nothing since a lock of theirs expired, with that time.
-	overdue map[string]time.Time
+	held    []lock             // ascending
+	overdue map[string]expired // by member
 }
 
 type lock struct {
@@ -127,15 +126,16 @@ func (l *Locks) Acknowledge(g *Group, s Settings, member string, acks []Ack, now
 	if err := ValidateAcks(acks); err != nil {
 		return nil, err
 	}
-	delete(l.overdue, member)
 	for _, a := range acks {
 		if s.NoRenewal && slices.Contains(a.Types, Renew) {
 			return nil, ErrNoRenewal
 		}
 		if g.Start == Unset || !l.holds(member, max(a.First, g.Start), a.Last) {
+			l.acknowledgeLate(member, acks, now)
 			return nil, ErrNotHeld
 		}
 	}
+	delete(l.overdue, member)
 	for _, a := range acks {
 		for i := l.index(a.First); i < len(l.held) && l.held[i].first <= a.Last; i++ {
 			if !l.held[i].heldBy(member) {
@@ -195,15 +195,15 @@ func (l *Locks) Release(s Settings, member string) Ranges {
 
 // Expire ends the deliveries whose locks have run out.
 func (l *Locks) Expire(s Settings, now time.Time) Ranges {
-	maps.DeleteFunc(l.overdue, func(_ string, since time.Time) bool { return now.Sub(since) >= overdueLocks*s.LockDuration })
+	maps.DeleteFunc(l.overdue, func(_ string, e expired) bool { return now.Sub(e.at) >= overdueLocks*s.LockDuration })
 	return l.releaseWhere(s, func(k *lock) bool {
 		if now.Before(k.at) {
 			return false
 		}
 		if l.overdue == nil {
-			l.overdue = map[string]time.Time{}
+			l.overdue = map[string]expired{}
 		}
-		l.overdue[k.member] = now
+		l.overdue[k.member] = expired{l.overdue[k.member].records + k.end - k.first, now}
 		return true
 	})
 }
