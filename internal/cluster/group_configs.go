@@ -24,7 +24,7 @@ type GroupConfig struct {
 	Copied CopiedSettings    `json:"copied_by_mirror,omitzero"`
 	// Authors has an auth.Caller.Author for each setting that directs copies of records, unless an administrator or
 	// an earlier release has stored it. Only records that all of them may read are copied.
-	Authors map[string]string `json:"set_by,omitempty"`
+	Authors map[string]string `json:"copies_limited_by,omitempty"`
 
 	ModRevision int64 `json:"-"`
 }
