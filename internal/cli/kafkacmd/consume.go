@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"sync/atomic"
 	"time"
 
@@ -184,9 +186,16 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 	if err := c.parse(); err != nil {
 		return exitcode.Invalid(err)
 	}
-	// Otherwise a slow reader still gets whole records after an interrupt.
-	if c.shareGroup != "" || output.SamePipe(cmd.OutOrStdout(), cmd.ErrOrStderr()) {
+	if c.shareGroup != "" {
 		cmd.SetOut(output.Interruptible(cmd.Context(), cmd.OutOrStdout()))
+	} else if output.SamePipe(cmd.OutOrStdout(), cmd.ErrOrStderr()) {
+		// A pager looks like a slow reader, which must get whole records after one interrupt.
+		interrupts := make(chan os.Signal, 1)
+		signal.Notify(interrupts, os.Interrupt)
+		defer signal.Stop(interrupts)
+		again, stop := output.SecondInterrupt(interrupts)
+		defer stop()
+		cmd.SetOut(output.Interruptible(again, cmd.OutOrStdout()))
 	}
 	cmd.SetErr(output.Interruptible(cmd.Context(), cmd.ErrOrStderr()))
 	if c.decode || c.registry.URL != "" && !cmd.Flags().Changed("decode") {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -47,6 +48,28 @@ func (i *interruptible) Write(b []byte) (int, error) {
 			return 0, errBlocked
 		}
 	}
+}
+
+// SecondInterrupt returns a context that ends when an interrupt is repeated. Those that arrive together count
+// as one, because timeout(1) signals both the process and its group.
+func SecondInterrupt(interrupts <-chan os.Signal) (_ context.Context, stop func()) {
+	const together = 200 * time.Millisecond
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for first := (time.Time{}); ctx.Err() == nil; {
+			select {
+			case <-ctx.Done():
+			case <-interrupts:
+				if first.IsZero() {
+					first = time.Now()
+				} else if time.Since(first) > together {
+					cancel()
+				}
+			}
+		}
+	})
+	return ctx, func() { cancel(); wg.Wait() }
 }
 
 // SamePipe reports whether two writers are one pipe, as after 2>&1.

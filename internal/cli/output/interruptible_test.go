@@ -39,3 +39,18 @@ func TestSamePipe(t *testing.T) {
 		t.Error("only the first pair is one pipe")
 	}
 }
+
+func TestSecondInterrupt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		interrupts := make(chan os.Signal)
+		ctx, stop := SecondInterrupt(interrupts)
+		defer stop()
+		for i, pause := range []time.Duration{time.Hour, time.Millisecond, time.Second} {
+			time.Sleep(pause)
+			interrupts <- os.Interrupt
+			if synctest.Wait(); (ctx.Err() != nil) != (i == 2) {
+				t.Fatalf("after interrupt %d: %v", i+1, ctx.Err())
+			}
+		}
+	})
+}
