@@ -79,6 +79,10 @@ func TestFinishedOffsetsStayWithinThePartition(t *testing.T) {
 	f(2, 5, 2, finished(2, 3, 5))
 	f(0, 3, 1, "")
 	f(4, 9, 6, "")
+	redriven := Offset{Offset: 9, Metadata: string((&share.Group{Start: 9, Redrives: share.Redrives{Marks: []uint64{7}}}).Finished())}
+	if got := redriven.within(Partition{End: 9}); got != redriven {
+		t.Errorf("the used letters are lost: %+v", got)
+	}
 }
 
 func TestRestoreKeepsAcknowledgementsAndAuthors(t *testing.T) {

@@ -148,7 +148,7 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 		case item.Op != 0:
 			change := share.Change{Op: item.Op, Group: q.Group, Epoch: item.Epoch, Start: item.Start}
 			if item.Op == share.Reset {
-				change.Ranges = item.Finished.Ranges()
+				item.Finished.Into(&change)
 			}
 			commitShare(p.Shares(), change, func(err error) { results <- result{i, shareResult(err)} })
 		default:

@@ -10,12 +10,14 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
-// progress has an x for each finished offset of a/0.
+// progress has an x for each finished offset of a/0, and an r for each mark of a redrive.
 func progress(marks string) kadm.Offset {
 	g := new(share.Group)
 	for i := range int64(len(marks)) {
 		if marks[i] == 'x' {
 			g = g.With(0, share.Ranges{{First: i, End: i + 1, Status: share.Done}})
+		} else if marks[i] == 'r' {
+			g.Redrives.Marks = append(g.Redrives.Marks, uint64(i))
 		}
 	}
 	return kadm.Offset{At: g.Start, Metadata: string(g.Finished())}
@@ -40,7 +42,7 @@ func TestAcknowledgementsFollow(t *testing.T) {
 			return clientutil.ShareProgress(t.Context(), client, []string{"q"})["q"].At["a"][0].Metadata == progress(marks).Metadata
 		})
 	}
-	for _, marks := range []string{"x.x...", "x.xxx.", "x.x.x.", "x....."} { // some reopen offsets, like a redrive
+	for _, marks := range []string{"x.x...", "x.xxx.", "x.x.x.", "x.x.x.r", "x....."} { // some reopen offsets, like a redrive
 		set(a, marks)
 		await(b, marks)
 	}
@@ -56,8 +58,8 @@ func TestAcknowledgementsFollow(t *testing.T) {
 		await(b, marks)
 	}
 
-	set(a, ".x.x.x")
+	set(a, ".x.x.xrr")
 	d.run("", "<nil>")
-	await(b, ".x.x.x")
-	await(a, ".x.x.x")
+	await(b, ".x.x.xrr")
+	await(a, ".x.x.xrr")
 }

@@ -47,8 +47,8 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	if c.Drop && !s.CountsDrops() {
 		c = c.Uncounted()
 	}
-	if c.Op == share.Reset && len(c.Ranges) > 0 && !s.hasRoomFor(c) {
-		c.Ranges = nil // their records are delivered again, whereas a refusal would lose the start too
+	if c.Op == share.Reset && (c.Copy || len(c.Ranges) > 0) && !s.hasRoomFor(c) {
+		c.Copy, c.Ranges = false, nil // finished records are delivered again, whereas a refusal would lose the start too
 	}
 	encoded := c.Append(nil)
 	err := s.admit(c, encoded)
@@ -61,7 +61,7 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	}
 }
 
-// hasRoomFor reports whether a reset may bring its ranges along.
+// hasRoomFor reports whether a reset may bring its ranges and marks along.
 func (s Shares) hasRoomFor(c share.Change) bool {
 	size := (&share.Group{Name: c.Group, Ranges: c.Ranges}).Size()
 	return s.p.cfg.level() >= featurelevel.Queues && s.p.group.shareBytes.Load()+size < noNewShareGroups && s.p.cfg.Shares.Fits(size) && len(c.Append(nil)) <= maxEntryBytes

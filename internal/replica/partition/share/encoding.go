@@ -9,7 +9,8 @@ import (
 
 // All numbers are unsigned varints:
 //
-//	change  op | length, group | term | counter | start + 1 | ranges | in a Redrive: count | token | n | n × mark
+//	change  op | length, group | term | counter | start + 1 | ranges | in a Redrive: count | token | marks | with Copy: marks
+//	marks   n | n × mark
 //	ranges  n | n × { first − previous end | end − first | deliveries << 2 + status }
 //
 // A manifest has ranges in Base64.
@@ -23,6 +24,8 @@ var errMalformed = errors.New("the state of a share group is malformed")
 func (c Change) Append(b []byte) []byte {
 	if c.Drop {
 		c.Op = opDrop
+	} else if c.Copy {
+		c.Op = opCopy
 	}
 	b = append(binary.AppendUvarint(append(b, byte(c.Op)), uint64(len(c.Group))), c.Group...)
 	for _, n := range [...]uint64{c.Epoch.Term, c.Epoch.Counter, uint64(c.Start + 1)} {
@@ -30,6 +33,8 @@ func (c Change) Append(b []byte) []byte {
 	}
 	if b = c.Ranges.append(b); c.Op == Redrive {
 		b = c.Redrives.append(b)
+	} else if c.Copy {
+		b = appendMarks(b, c.Redrives.Marks)
 	}
 	return b
 }
@@ -48,9 +53,12 @@ func (rs Ranges) append(b []byte) []byte {
 // DecodeChange splits the first change off b.
 func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	d := decoder{rest: b}
-	c.Op = Op(d.number(uint64(Update), uint64(Redrive)))
-	if c.Op == opDrop {
+	c.Op = Op(d.number(uint64(Update), uint64(opCopy)))
+	switch c.Op {
+	case opDrop:
 		c.Op, c.Drop = Update, true
+	case opCopy:
+		c.Op, c.Copy = Reset, true
 	}
 	n := d.number(0, math.MaxInt32)
 	if n > uint64(len(d.rest)) {
@@ -61,6 +69,8 @@ func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	c.Start = int64(d.number(0, MaxOffset+1)) - 1
 	if c.Ranges = d.ranges(); c.Op == Redrive {
 		c.Redrives = d.redrives()
+	} else if c.Copy {
+		c.Redrives.Marks = d.marks()
 	}
 	return c, d.rest, d.err
 }

@@ -116,16 +116,24 @@ func (s State) Redrives() (n uint64) {
 }
 
 func (r Redrives) append(b []byte) []byte {
-	for _, n := range append([]uint64{r.Count, r.Token, uint64(len(r.Marks))}, r.Marks...) {
-		b = binary.AppendUvarint(b, n)
+	return appendMarks(binary.AppendUvarint(binary.AppendUvarint(b, r.Count), r.Token), r.Marks)
+}
+
+func appendMarks(b []byte, marks []uint64) []byte {
+	b = binary.AppendUvarint(b, uint64(len(marks)))
+	for _, mark := range marks {
+		b = binary.AppendUvarint(b, mark)
 	}
 	return b
 }
 
 func (d *decoder) redrives() Redrives {
-	r := Redrives{Count: d.number(1, math.MaxUint64), Token: d.number(0, math.MaxUint64)}
+	return Redrives{Count: d.number(1, math.MaxUint64), Token: d.number(0, math.MaxUint64), Marks: d.marks()}
+}
+
+func (d *decoder) marks() (marks []uint64) {
 	for range d.number(0, MaxMarks) {
-		r.Marks = append(r.Marks, d.number(0, math.MaxUint64))
+		marks = append(marks, d.number(0, math.MaxUint64))
 	}
-	return r
+	return marks
 }

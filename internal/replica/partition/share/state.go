@@ -50,6 +50,8 @@ type Change struct {
 	Ranges Ranges `json:"-"`
 	// Drop makes an Update finish its archiving ranges without dead letters, and count them as lost.
 	Drop bool `json:"-"`
+	// Copy makes a Reset also replace Redrives.Marks. It needs featurelevel.Queues.
+	Copy bool `json:"-"`
 	// Redrives replaces the group's in a Redrive, except for its End.
 	Redrives Redrives `json:"-"`
 }
@@ -167,6 +169,9 @@ func (s *State) command(c Change, g *Group, now int64) error {
 		if next = next.With(Unset, c.Ranges); len(next.Ranges) > 0 { // they may have been copied during a redrive
 			next.Redrives.End = next.Ranges[len(next.Ranges)-1].End
 		}
+	}
+	if c.Copy && !slices.Equal(next.Redrives.Marks, c.Redrives.Marks) {
+		next.Redrives.Count, next.Redrives.Marks = next.Redrives.Count+1, c.Redrives.Marks
 	}
 	next.Epoch = c.Epoch
 	s.put(next)
