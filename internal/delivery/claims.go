@@ -16,6 +16,10 @@ import (
 // unusedClaimLife is how long a member has to fetch a last delivery that is ready for it.
 const unusedClaimLife = 2 * time.Second
 
+// lapseLocks is after how many lock durations without a delivery a claim lapses. Its member may be renewing records
+// until it has a full batch. It then gets any records, until it finishes some in the claim's window.
+const lapseLocks = 4
+
 // closingTime is how long a member that has ended one session may take to end the others.
 const closingTime = 2 * time.Second
 
@@ -28,9 +32,10 @@ type member struct {
 // A claim reserves a member for the last deliveries of one window.
 type claim struct {
 	member
-	w     *window
-	made  time.Time
-	asked chan struct{} // closed when the peers have first replied
+	w      *window
+	made   time.Time
+	asked  chan struct{} // closed when the peers have first replied
+	lapsed atomic.Bool
 
 	// Guarded by claims.mu.
 	granted bool // the member holds nothing at the peers
@@ -102,7 +107,7 @@ func (cs *claims) allow(w *window, m member, last bool) bool {
 		}
 	}
 	if c := cs.own[m]; c != nil {
-		return last && c.w == w && c.granted
+		return c.lapsed.Load() || last && c.w == w && c.granted
 	}
 	return !last
 }
@@ -158,6 +163,13 @@ func (cs *claims) activeElsewhere(m member) bool {
 	return false
 }
 
+// overran reports whether a claim has had no delivery for too long.
+func (cs *claims) overran(c *claim, lock time.Duration) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return time.Since(c.deliveredAt) > lapseLocks*lock
+}
+
 // abandoned notes whether a claim is in use, and reports whether it has not been for too long.
 func (cs *claims) abandoned(c *claim, used bool) bool {
 	cs.mu.Lock()
@@ -170,7 +182,8 @@ func (cs *claims) abandoned(c *claim, used bool) bool {
 
 // admit makes or ends a claim as the delivery of an offset needs it, and reports whether the member may get that.
 func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, error) {
-	switch c := s.claims.of(m); {
+	c := s.claims.of(m)
+	switch {
 	case c == nil && last:
 		got, err := w.read(partition.Fetch{Offset: offset, MaxBytes: 1, MinOne: true})
 		if err != nil || got.Data.Len() == 0 { // a record that cannot be read must not stop the member
@@ -184,7 +197,7 @@ func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, err
 	w.mu.Lock()
 	allowed := w.allowsLocked(m, last)
 	w.mu.Unlock()
-	return allowed && (!last || !s.busy(m)), nil
+	return allowed && (!last || c != nil && c.lapsed.Load() || !s.busy(m)), nil
 }
 
 // claim waits for the peers' first replies, so that an idle member needs no second fetch.
@@ -211,7 +224,7 @@ func (s *Service) review(c *claim, waits bool) {
 		s.claims.remove(c)
 	}
 	w.mu.Unlock()
-	if !needed {
+	if !needed || s.claims.overran(c, settings.LockDuration) && !c.lapsed.Swap(true) {
 		s.wake(c.Group)
 	}
 }

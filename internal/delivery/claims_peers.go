@@ -23,6 +23,7 @@ const (
 type notice struct {
 	member
 	Active bool `json:"active,omitempty"` // the claim or its latest delivery is recent
+	Lapsed bool `json:"lapsed,omitempty"`
 }
 
 // Peers carry a node's claims to the other nodes.
@@ -48,7 +49,9 @@ func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
 	}
 	next := peerClaims{map[member]notice{}, time.Now()}
 	for _, n := range notices {
-		next.members[n.member] = n
+		if !n.Lapsed {
+			next.members[n.member] = n
+		}
 	}
 	for m := range s.claims.replace(from, next) {
 		if _, kept := next.members[m]; !kept {
@@ -99,7 +102,7 @@ func (cs *claims) encode(own []*claim) []byte {
 	defer cs.mu.Unlock()
 	notices := make([]notice, len(own))
 	for i, c := range own {
-		notices[i] = notice{c.member, time.Since(c.deliveredAt) < unusedClaimLife}
+		notices[i] = notice{c.member, time.Since(c.deliveredAt) < unusedClaimLife, c.lapsed.Load()}
 	}
 	msg, _ := json.Marshal(notices) // it has only strings and booleans
 	return msg

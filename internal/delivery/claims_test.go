@@ -143,6 +143,21 @@ func TestClaimDoesNotStopAnOverdueMember(t *testing.T) {
 	b.waitFor(0, 1)
 }
 
+func TestMemberThatFillsABatchIsNotStalled(t *testing.T) {
+	a, b, _ := newPair(t, 3, 0)
+	a.waitFor(0, 1)
+	a.must(a.acknowledge(0, share.Renew))
+	a.expect()
+	cs := a.service.claims
+	cs.mu.Lock()
+	cs.own[member{"g", "m"}].deliveredAt = time.Now().Add(-lapseLocks * a.settings.LockDuration)
+	cs.mu.Unlock()
+	a.waitFor(1, 2)
+	b.waitFor(0, 3)
+	a.must(a.acknowledge(0, share.Accept))
+	a.expect()
+}
+
 func TestUnusedClaimEnds(t *testing.T) {
 	a, b, _ := newPair(t, 2, 0)
 	a.waitFor(0, 1)

@@ -155,18 +155,21 @@ func (s *Service) drop(w *window) {
 
 // Acknowledge applies all of a member's acknowledgements for a partition, or none. They take effect before
 // it returns. wait blocks until a majority has stored them or, for renewals alone, confirmed the leader.
-func (s *Service) Acknowledge(p *partition.Partition, group, member string, acks []share.Ack) (wait func() error) {
+func (s *Service) Acknowledge(p *partition.Partition, group, id string, acks []share.Ack) (wait func() error) {
 	var changes share.Ranges
 	now := time.Now()
 	w, err := s.window(p, group)
 	if err == nil {
-		changes, err = w.acknowledge(member, acks, now)
+		changes, err = w.acknowledge(id, acks, now)
 	}
 	switch {
 	case err != nil:
 		return func() error { return err }
 	case len(changes) == 0:
 		return func() error { return p.Shares().Confirm(w.leaderEpoch, now) }
+	}
+	if c := s.claims.of(member{group, id}); c != nil && c.w == w && c.lapsed.Load() {
+		s.claims.remove(c)
 	}
 	result := w.commit(changes)
 	return func() error { return <-result }
