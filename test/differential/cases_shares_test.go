@@ -150,6 +150,9 @@ func shareOffsetCases(s *session) {
 
 func shareConfigCases(s *session) {
 	for _, c := range s.must(describeConfigs("4", groupResource, "@g", "null", "")).(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
+		if strings.HasPrefix(c.Name, "share.retry.backoff.") { // Kafka has no back-off
+			continue
+		}
 		if strings.HasPrefix(c.Name, "share.") || strings.HasPrefix(c.Name, "errors.") {
 			s.ask("the default of "+c.Name, describeConfigs("4", groupResource, "@g", c.Name, ""), "ResourceType ResourceName Source")
 		}
