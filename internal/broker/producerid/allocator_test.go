@@ -17,11 +17,14 @@ import (
 
 // counter hands out blocks as etcd does, while it is there.
 type counter struct {
+	mu   sync.Mutex
 	next int64
 	away bool
 }
 
 func (c *counter) alloc(_ context.Context, n int64) (int64, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.away {
 		return 0, errors.New("etcd is unreachable")
 	}
@@ -175,7 +178,7 @@ func TestProducerIDsWithoutInodes(t *testing.T) {
 func TestProducerIDsWithoutAWritableDisk(t *testing.T) {
 	p := openIDs(vfs.NewMem(), &counter{next: 1}) // its directory is missing
 	defer p.Close()
-	p.filling = true // the counter is for one goroutine
+	p.filling = true // no refill runs beside the test
 	given := map[int64]bool{}
 	for range 3 * producerChunk {
 		id, err := p.Take(t.Context())
