@@ -65,26 +65,23 @@ func (t *Transport) receive(c *conn, h header, cmd any, body []byte) byte {
 	if h.kind == kindInstallSnapshot {
 		rpc.Reader = bytes.NewReader(body)
 	}
-	var answer any
-	switch h.kind {
-	case kindInstallSnapshot, kindAppendEntries, kindRequestVote, kindRequestPreVote:
-		if f := t.screen.Load(); f != nil {
-			answer = (*f)(cmd)
-		}
-	}
-	if _, refused := answer.(error); refused {
-		return codeBusy
-	}
-	return t.handIn(request{from: c, head: h}, rpc, answer)
+	return t.handIn(request{from: c, head: h}, rpc, h.kind != kindTimeoutNow)
 }
 
 // receiveBeat does the same with a part of a beats frame.
 func (t *Transport) receiveBeat(a *beatAnswers, nth int, cmd *raft.AppendEntriesRequest) byte {
-	return t.handIn(request{beats: a, nth: nth, head: header{length: beatLen}}, raft.RPC{Command: cmd}, nil)
+	return t.handIn(request{beats: a, nth: nth, head: header{length: beatLen}}, raft.RPC{Command: cmd}, cmd.PrevLogEntry != 0)
 }
 
-// handIn queues a request, for raft unless there is an answer already.
-func (t *Transport) handIn(what request, rpc raft.RPC, answer any) byte {
+// handIn queues a request, for raft unless it is screened and the screen answers it.
+func (t *Transport) handIn(what request, rpc raft.RPC, screened bool) byte {
+	var answer any
+	if f := t.screen.Load(); f != nil && screened {
+		answer = (*f)(rpc.Command)
+	}
+	if _, refused := answer.(error); refused {
+		return codeBusy
+	}
 	if t.admit != nil && !t.admit(rpc.Command) {
 		return codeUnknownReplica
 	}

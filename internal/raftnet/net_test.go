@@ -549,7 +549,7 @@ func TestLateAnswerIsNobodyElses(t *testing.T) {
 	n := startNode(t, newDirectory(t), 1, nil)
 	other := openGroup(t, n, replica(2, 1))
 	request := func(to *Transport) raft.RPC {
-		if code := to.handIn(request{head: header{flags: flagOneWay}}, raft.RPC{}, nil); code != 0 {
+		if code := to.handIn(request{head: header{flags: flagOneWay}}, raft.RPC{}, false); code != 0 {
 			t.Fatalf("refused with code %d", code)
 		}
 		return <-to.Consumer()

@@ -155,10 +155,11 @@ func (g *Group) holds(index, term uint64) bool {
 
 // skipCovered lets an append begin where the snapshot ends, if it begins before
 // that. What it skips is committed, and thus the same in the log of any leader
-// whose term raft accepts.
+// whose term raft accepts. Raft is then given no previous entry to check: if the snapshot
+// has replaced its last entry, it would compare with the term of that one.
 func (g *Group) skipCovered(r *raft.AppendEntriesRequest) {
 	end := g.end.get()
-	if r.PrevLogEntry >= end.index || r.PrevLogEntry == 0 && len(r.Entries) == 0 {
+	if r.PrevLogEntry >= end.index && (position{r.PrevLogEntry, r.PrevLogTerm}) != end {
 		return
 	}
 	skip := 0
@@ -166,7 +167,7 @@ func (g *Group) skipCovered(r *raft.AppendEntriesRequest) {
 		skip++
 	}
 	r.Entries = r.Entries[skip:]
-	r.PrevLogEntry, r.PrevLogTerm = end.index, end.term
+	r.PrevLogEntry, r.PrevLogTerm = 0, 0
 }
 
 // dropForeign removes the entries up to the end of a snapshot unless they are of

@@ -197,6 +197,23 @@ func TestSnapshotIntoLog(t *testing.T) {
 	}
 }
 
+// Raft remembers the term of its last entry, also after a snapshot has replaced that entry.
+func TestSnapshotEndsAtAConflictingLastEntry(t *testing.T) {
+	t.Parallel()
+	f := startFollower(t)
+	f.takes("entries", 1, 1, 1, run{2, 20, 3})
+	eventually(t, "the snapshot", func() bool { return f.leader.installAt(20, 5, values(run{2, 20, 5})) == nil })
+	eventually(t, "the commit index", func() bool {
+		f.leader.trans.TellCommit(10, fakeTerm, 20, 5)
+		return f.g.raft.CommitIndex() == 20
+	})
+	if f.leader.send(20, 4, 21, run{21, 21, 4}) {
+		t.Error("the follower took an entry of a third history")
+	}
+	f.takes("an entry after the snapshot", 20, 5, 21, run{21, 21, 5})
+	f.applies(values(run{2, 21, 5}))
+}
+
 // TestLeaderBehind: a leader goes back to what a follower's own snapshot covers.
 // It is told what the follower has, and nothing is taken back.
 func TestLeaderBehind(t *testing.T) {
