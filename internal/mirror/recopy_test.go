@@ -219,6 +219,7 @@ func TestRecopyLeavesGroupsToTheMirror(t *testing.T) {
 	a, b := d.primary, d.standby
 	b.status("a", `"copied":1`)
 	b.post("a/promote", `{"force":true}`, "promoting")
+	b.status("a", promoted(1))
 	for _, s := range []*site{b, a} {
 		s.write("a", 0, 1)
 		s.must(nil, s.admin.CommitAllOffsets(ctx, "g", kadm.Offsets{"a": {0: {Topic: "a", At: 2}}}))
@@ -237,6 +238,7 @@ func TestRecopyKeepsWhatTheSourceLosesMeanwhile(t *testing.T) {
 	a, b := d.primary, d.standby
 	b.status("a", `"copied":1`)
 	b.post("a/promote", `{"force":true}`, "promoting")
+	b.status("a", promoted(1))
 	b.write("a", 0, 1)
 	a.write("a", 0, 1)
 	d.run("", "<nil>")

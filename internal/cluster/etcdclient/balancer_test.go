@@ -101,13 +101,14 @@ func TestFailingMember(t *testing.T) {
 }
 
 func TestOneNameForAllMembers(t *testing.T) {
+	dns := testdns.Start(t)
 	servers, ips := testetcd.StartCluster(t, 3), []string{"127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"} // nothing listens at the last
 	ports, err := freeport.Find(1)
 	expect.NoError(t, err)
 	for i, s := range servers {
 		s.Alias(t, fmt.Sprintf("%s:%d", ips[i], ports[0]))
 	}
-	testdns.Start(t).Set("all.test", ips...)
+	dns.Set("all.test", ips...)
 	checkLeaves(t, servers, Target{Endpoints: []string{fmt.Sprint("http://all.test:", ports[0])}}, false, isolate, errNoLeader)
 }
 
@@ -185,7 +186,7 @@ func TestWritesAreNotRepeated(t *testing.T) {
 }
 
 func TestSlowDNS(t *testing.T) {
-	etcd, dns := testetcd.Start(t), testdns.Start(t)
+	dns, etcd := testdns.Start(t), testetcd.Start(t)
 	dns.Set("slow.test", "127.0.0.1")
 	dns.Delay(5 * time.Second)
 	named := func(name string) *Client {

@@ -22,7 +22,7 @@ type Server struct {
 	delay time.Duration
 }
 
-// Start replaces net.DefaultResolver until the test ends.
+// Start replaces net.DefaultResolver until the test ends. Call it before starting anything that dials.
 func Start(t testing.TB) *Server {
 	s, restore := Install()
 	t.Cleanup(restore)
