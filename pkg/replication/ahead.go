@@ -85,6 +85,9 @@ func (a *ahead) await(entries []*raft.Log) error {
 
 // StoreLogs implements raft.LogStore.
 func (l groupLog) StoreLogs(logs []*raft.Log) (err error) {
+	if len(logs) > 0 && logs[0].Index <= l.group.end.get().index {
+		return errCovered
+	}
 	if err := l.group.stable.flush(); err != nil {
 		return err
 	}

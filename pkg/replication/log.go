@@ -153,6 +153,10 @@ func (g *Group) holds(index, term uint64) bool {
 	return g.store.GetLog(index, &l) == nil && l.Term == term
 }
 
+// errCovered refuses an append that passed skipCovered before a newer snapshot was installed.
+// Its entries would leave a gap in the log.
+var errCovered = errors.New("a snapshot already covers the entries")
+
 // skipCovered lets an append begin where the snapshot ends, if it begins before
 // that. What it skips is committed, and thus the same in the log of any leader
 // whose term raft accepts. Raft is then given no previous entry to check: if the snapshot

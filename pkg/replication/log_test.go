@@ -425,3 +425,24 @@ func TestLeaderMakesUpNoEntry(t *testing.T) {
 		t.Errorf("a leader reads %+v, %v for an entry that is gone", l, err)
 	}
 }
+
+// A delayed append can pass the screen while a newer snapshot waits for raft.
+func TestAppendThatASnapshotHasOvertaken(t *testing.T) {
+	t.Parallel()
+	f := startFollower(t)
+	f.takes("entries", 1, 1, 1, run{2, 10, 5})
+	eventually(t, "the snapshot", func() bool { return f.leader.installAt(20, 5, values(run{2, 20, 5})) == nil })
+	eventually(t, "the newer snapshot", func() bool { return f.leader.installAt(30, 5, values(run{2, 30, 5})) == nil })
+	var earlier Group
+	earlier.end.set(20, 5)
+	f.g.trans.SetScreen(func(cmd any) any {
+		earlier.skipCovered(cmd.(*raft.AppendEntriesRequest))
+		return nil
+	})
+	if f.leader.send(20, 5, 20, run{21, 25, 5}) {
+		t.Error("the follower stored entries that its snapshot covers")
+	}
+	f.g.trans.SetScreen(f.g.screen)
+	f.takes("an entry after the snapshot", 30, 5, 31, run{31, 31, 5})
+	f.applies(values(run{2, 31, 5}))
+}
