@@ -299,7 +299,15 @@ groups:
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmandeadlettersblocked
       - alert: RaftsmanJobsLost
         # The time of a loss is replicated. Unlike the increase of a count, it needs no earlier sample and survives a failover.
-        expr: 'time() - (max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_timestamp_seconds{group!="console-share-consumer"}[1h])) > 0) < 3600'
+        # If a clock was ahead, the alert ends once the time and the count have not changed for an hour.
+        expr: |
+          time() - (max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_timestamp_seconds{group!="console-share-consumer"}[1h])) > 0) < 3600
+          unless (
+            max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_timestamp_seconds[1h]))
+            == max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_timestamp_seconds[1h] offset 1h))
+            and max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_records[1h]))
+            == max by (job, group, topic, cause) (max_over_time(raftsman_group_lost_records[1h] offset 1h))
+          )
         labels:
           severity: warning
         annotations:

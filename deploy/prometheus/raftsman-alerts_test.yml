@@ -772,6 +772,35 @@ tests:
       - eval_time: 67m
         expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
         exp_samples: []
+  # A loss with a time in the future fires for an hour too, and does not hide the next one.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_group_lost_timestamp_seconds{job="raftsman",instance="n1:8080",group="q",topic="t",cause="dropped"}'
+        values: '0 90000x140'
+      - series: 'raftsman_group_lost_records{job="raftsman",instance="n1:8080",group="q",topic="t",cause="dropped"}'
+        values: '0 1x69 2x70'
+    promql_expr_test:
+      - eval_time: 1m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanJobsLost"}'
+            value: 1
+      - eval_time: 59m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanJobsLost"}'
+            value: 1
+      - eval_time: 62m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 72m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanJobsLost"}'
+            value: 1
+      - eval_time: 133m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
   # What people read.
   - interval: 1m
     input_series:
