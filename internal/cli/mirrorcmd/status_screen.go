@@ -171,7 +171,7 @@ func groupTable(w io.Writer, groups []report.Group) {
 		switch g.State {
 		case report.GroupReady:
 			if move = output.Good("yes"); g.Share {
-				g.Reason = cmp.Or(g.Reason, "share group: records above its start offsets are delivered again")
+				g.Reason = cmp.Or(g.Reason, "share group: records above its start offsets may be delivered again")
 			}
 		case report.GroupMoved, report.GroupAhead:
 			move = output.Note("-")
