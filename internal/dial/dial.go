@@ -23,7 +23,7 @@ func WithNetwork(open Func) func(context.Context, string, string) (net.Conn, err
 
 // Kafka returns a client whose connections open makes.
 func Kafka(open Func, opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.Dialer(WithNetwork(open)), kgo.DisableClientMetrics()}, opts...)...)
+	return kgo.NewClient(append([]kgo.Opt{kgo.Dialer(WithNetwork(failEvictions(open))), kgo.DisableClientMetrics()}, opts...)...)
 }
 
 // HTTP returns a transport whose connections open makes. The caller may tune it before its first use.

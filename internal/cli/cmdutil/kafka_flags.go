@@ -68,7 +68,7 @@ func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo
 	if err != nil {
 		return nil, err
 	}
-	client, err := c.profile.Kafka(c.open, opts...)
+	client, err := c.profile.Kafka(c.open, append(opts, dial.FollowCoordinators())...)
 	if err != nil {
 		return nil, exitcode.Invalid(fmt.Errorf("--brokers %s: %w", strings.Join(brokers, ","), err))
 	}

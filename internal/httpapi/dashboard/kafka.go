@@ -158,7 +158,7 @@ func (k *kafkaSide) admin() (*kadm.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		if k.client, err = dial.Kafka(k.dial, opts...); err != nil {
+		if k.client, err = dial.Kafka(k.dial, append(opts, dial.FollowCoordinators())...); err != nil {
 			return nil, fmt.Errorf("make a Kafka client: %w", err)
 		}
 	}

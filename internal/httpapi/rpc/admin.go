@@ -39,7 +39,7 @@ func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(func(n int) time.Duration { return min(time.Second, 50*time.Millisecond<<min(n, 5)) }),
 	}
-	client, err := dial.Kafka(open, opts...)
+	client, err := dial.Kafka(open, append(opts, dial.FollowCoordinators())...)
 	if err != nil {
 		return nil, fmt.Errorf("make the Kafka client of the HTTP gateway: %w", err)
 	}

@@ -45,7 +45,7 @@ func (c Connector) Connect(m cluster.Mirror, opts ...kgo.Opt) (*kgo.Client, erro
 		}
 		opts = append(opts, kgo.SASL(mskLogin(keys)))
 	}
-	return p.Kafka(c.Dial, opts...)
+	return p.Kafka(c.Dial, append(opts, dial.FollowCoordinators())...)
 }
 
 // Profile reads a mirror's credentials. They are valid only for the brokers that their file names,
