@@ -275,3 +275,22 @@ func testRedriveAccess(t *testing.T, s *secured) {
 		s.audit.await(t, user, "detail", "redrive "+of.topic+"/0 records=1")
 	})
 }
+
+func TestRedriveOfJobsThatFailedOutOfOrder(t *testing.T) {
+	t.Parallel()
+	q := startLetterCluster(t).filledLetterQueue("jobs", 1, 3, false)
+	q.createDestination(1)
+	worker := q.worker()
+	q.work(worker, 3, nil)
+	for _, offset := range []string{"2", "0"} {
+		letter := &kgo.Record{Topic: "dlq.jobs"}
+		for name, value := range map[string]string{"group": q.name, "topic": q.name, "partition": "0", "offset": offset} {
+			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)})
+		}
+		mustSucceed(t, q.client.ProduceSync(t.Context(), letter).FirstErr())
+	}
+	q.redrives("--execute", 0, "jobs 0 2 2 0 0 0 0 0 0")
+	if got := q.work(worker, 2, nil); !slices.Equal(got, []int64{0, 2}) {
+		t.Errorf("delivered %v", got)
+	}
+}
