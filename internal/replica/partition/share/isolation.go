@@ -42,7 +42,7 @@ type expired struct {
 	at      time.Time // of the latest change
 }
 
-// acknowledgeLate notes that a member has finished the records of refused acknowledgements.
+// acknowledgeLate notes that a member has finished records that it no longer holds.
 func (l *Locks) acknowledgeLate(member string, acks []Ack, now time.Time) {
 	if e := l.overdue[member]; e.records > 0 {
 		for _, a := range acks {

@@ -23,6 +23,7 @@ func TestBusyMembers(t *testing.T) {
 	expire := func(after time.Duration) func(*Locks) { return func(l *Locks) { l.Expire(s, now.Add(after)) } }
 	another := func(l *Locks) { l.add(lock{first: 1, end: 2, deliveries: 1, member: "m", at: now}) }
 	ackBoth := func(l *Locks) { _, _ = l.Acknowledge(new(Group), s, "m", []Ack{{0, 1, []int8{Accept}}}, now) }
+	ackFinished := func(l *Locks) { _, _ = l.Acknowledge(&Group{Start: 1}, s, "m", []Ack{{0, 0, []int8{Accept}}}, now) }
 	f(1, true)
 	f(1, false, ack(Accept))
 	f(2, false, ack(Renew))
@@ -32,6 +33,8 @@ func TestBusyMembers(t *testing.T) {
 	f(1, false, expire(0), ack(Accept))
 	f(1, true, another, expire(0), ack(Accept))
 	f(1, false, another, expire(0), ackBoth)
+	f(1, false, expire(0), ackFinished)
+	f(1, true, another, expire(0), ackFinished)
 	f(1, false, expire(0), another, ackBoth, expire(0))
 	f(1, false, expire(0), func(l *Locks) { l.Release(s, "m") })
 }

@@ -135,12 +135,13 @@ func (l *Locks) Acknowledge(g *Group, s Settings, member string, acks []Ack, now
 			return nil, ErrNotHeld
 		}
 	}
-	delete(l.overdue, member)
+	l.acknowledgeLate(member, acks, now) // others may have finished its expired records
 	for _, a := range acks {
 		for i := l.index(a.First); i < len(l.held) && l.held[i].first <= a.Last; i++ {
 			if !l.held[i].heldBy(member) {
 				continue
 			}
+			delete(l.overdue, member)
 			i = l.cut(max(a.First, l.held[i].first))
 			kind, end := a.run(l.held[i].first, l.held[i].end)
 			l.cut(end)
