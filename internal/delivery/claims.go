@@ -16,8 +16,8 @@ import (
 // unusedClaimLife is how long a member has to fetch a last delivery that is ready for it.
 const unusedClaimLife = 2 * time.Second
 
-// lapseLocks is after how many lock durations without a delivery a claim lapses. Its member may be renewing records
-// until it has a full batch. It then gets any records, until it finishes some in the claim's window.
+// lapseLocks is after how many lock durations without a last delivery from any node a claim lapses. Its member may be renewing
+// records until it has a full batch. It then gets any records, until it finishes some in the claim's window.
 const lapseLocks = 4
 
 // closingTime is how long a member that has ended one session may take to end the others.
@@ -35,13 +35,16 @@ type claim struct {
 	w      *window
 	made   time.Time
 	asked  chan struct{} // closed when the peers have first replied
+	heard  time.Time     // when all of them last did, or made; only exchangeClaims uses it
 	lapsed atomic.Bool
 
 	// Guarded by claims.mu.
 	granted bool // the member holds nothing at the peers
 	usedAt  time.Time
-	// deliveredAt is the time of the latest delivery, or that of the claim.
+	// deliveredAt is the time of the claim's latest delivery, if any.
 	deliveredAt time.Time
+	// progressAt is about when the member got its latest last delivery from any node, or made.
+	progressAt time.Time
 }
 
 // peerClaims are the members that a peer has claimed.
@@ -144,7 +147,8 @@ func (cs *claims) delivered(m member) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if c := cs.own[m]; c != nil {
-		c.usedAt, c.deliveredAt = time.Now(), time.Now()
+		now := time.Now()
+		c.usedAt, c.deliveredAt, c.progressAt = now, now, now
 	}
 }
 
@@ -156,18 +160,23 @@ func (cs *claims) activeElsewhere(m member) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, p := range cs.peers {
-		if p.members[m].Active {
+		if n := p.members[m]; n.New || n.Delivering {
 			return true
 		}
 	}
 	return false
 }
 
-// overran reports whether a claim has had no delivery for too long.
+// overran reports whether a claim's member has had no last delivery for too long.
 func (cs *claims) overran(c *claim, lock time.Duration) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return time.Since(c.deliveredAt) > lapseLocks*lock
+	for _, p := range cs.peers {
+		if p.members[c.member].Delivering {
+			c.progressAt = time.Now()
+		}
+	}
+	return time.Since(c.progressAt) > lapseLocks*lock
 }
 
 // abandoned notes whether a claim is in use, and reports whether it has not been for too long.
@@ -203,7 +212,7 @@ func (s *Service) admit(w *window, m member, offset int64, last bool) (bool, err
 // claim waits for the peers' first replies, so that an idle member needs no second fetch.
 func (s *Service) claim(w *window, m member) {
 	now, alone := time.Now(), len(s.peers()) == 0
-	c := &claim{member: m, w: w, made: now, usedAt: now, deliveredAt: now, asked: make(chan struct{}), granted: alone}
+	c := &claim{member: m, w: w, made: now, heard: now, usedAt: now, progressAt: now, asked: make(chan struct{}), granted: alone}
 	if s.claims.add(c); !alone {
 		select {
 		case <-c.asked:

@@ -22,8 +22,9 @@ const (
 // A notice tells peers of a claim.
 type notice struct {
 	member
-	Active bool `json:"active,omitempty"` // the claim or its latest delivery is recent
-	Lapsed bool `json:"lapsed,omitempty"`
+	New        bool `json:"new,omitempty"`
+	Delivering bool `json:"delivering,omitempty"` // its latest delivery is recent
+	Lapsed     bool `json:"lapsed,omitempty"`
 }
 
 // Peers carry a node's claims to the other nodes.
@@ -102,7 +103,7 @@ func (cs *claims) encode(own []*claim) []byte {
 	defer cs.mu.Unlock()
 	notices := make([]notice, len(own))
 	for i, c := range own {
-		notices[i] = notice{c.member, time.Since(c.deliveredAt) < unusedClaimLife, c.lapsed.Load()}
+		notices[i] = notice{c.member, time.Since(c.made) < unusedClaimLife, time.Since(c.deliveredAt) < unusedClaimLife, c.lapsed.Load()}
 	}
 	msg, _ := json.Marshal(notices) // it has only strings and booleans
 	return msg
@@ -146,10 +147,14 @@ func (s *Service) exchangeClaims(ctx context.Context) {
 
 func (s *Service) announce(ctx context.Context, own []*claim) {
 	replies := s.askPeers(ctx, own)
+	missing := func(busy []bool) bool { return len(busy) != len(own) }
 	for i, c := range own {
+		if !slices.ContainsFunc(replies, missing) {
+			c.heard = time.Now()
+		}
 		s.claims.settle(c, !slices.ContainsFunc(replies, func(busy []bool) bool {
-			if len(busy) != len(own) {
-				return time.Since(c.made) < claimLease
+			if missing(busy) {
+				return time.Since(c.heard) < claimLease
 			}
 			return busy[i]
 		}))

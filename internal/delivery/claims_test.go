@@ -143,18 +143,42 @@ func TestClaimDoesNotStopAnOverdueMember(t *testing.T) {
 	b.waitFor(0, 1)
 }
 
+// ageClaim makes the claim old enough to lapse.
+func (r *rig) ageClaim() {
+	cs := r.service.claims
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.own[member{"g", "m"}].progressAt = time.Now().Add(-lapseLocks * r.settings.LockDuration)
+}
+
 func TestMemberThatFillsABatchIsNotStalled(t *testing.T) {
 	a, b, _ := newPair(t, 3, 0)
 	a.waitFor(0, 1)
 	a.must(a.acknowledge(0, share.Renew))
 	a.expect()
-	cs := a.service.claims
-	cs.mu.Lock()
-	cs.own[member{"g", "m"}].deliveredAt = time.Now().Add(-lapseLocks * a.settings.LockDuration)
-	cs.mu.Unlock()
+	a.ageClaim()
 	a.waitFor(1, 2)
 	b.waitFor(0, 3)
 	a.must(a.acknowledge(0, share.Accept))
+	a.expect()
+}
+
+func TestClaimOutlastsAnotherNodesDeliveries(t *testing.T) {
+	a, b, _ := newPair(t, 2, 2)
+	a.waitFor(0, 1)
+	b.expect()
+	a.must(a.acknowledge(0, share.Accept))
+	a.waitFor(1, 2)
+	testwait.True(t, "b to learn of the deliveries", func() bool {
+		b.service.claims.mu.Lock()
+		defer b.service.claims.mu.Unlock()
+		return b.service.claims.peers[1].members[member{"g", "m"}].Delivering
+	})
+	b.ageClaim()
+	b.expect()
+	a.must(a.acknowledge(1, share.Accept))
+	b.waitFor(0, 1)
+	b.expect()
 	a.expect()
 }
 
@@ -179,6 +203,22 @@ func TestClaimOutwaitsASilentPeer(t *testing.T) {
 	cut.Store(true)
 	a.expect()
 	a.waitFor(0, 1)
+}
+
+func TestOneLostReplyGrantsNoClaim(t *testing.T) {
+	r, peer, cut := newRig(t, nil), newRig(t, nil), new(atomic.Bool)
+	r.service.opts.Peers = link{r.service, peer.service, cut}
+	peer.write(partition.Write{Batch: batchOf(1, 1)})
+	peer.expect(0)
+	w, err := r.service.window(r.p, "g")
+	r.must(err)
+	old := &claim{member: member{"g", "m"}, w: w, asked: make(chan struct{})}
+	for _, lost := range []bool{false, true} {
+		cut.Store(lost)
+		if r.service.announce(t.Context(), []*claim{old}); old.granted {
+			t.Errorf("the claim on a busy member is granted; the reply was lost: %v", lost)
+		}
+	}
 }
 
 func TestReleasedRecordWaits(t *testing.T) {
