@@ -86,7 +86,7 @@ func (w *window) expire() bool {
 	g, _, err := w.stateLocked()
 	if err == nil {
 		w.idle = w.locks.Len() == 0 && !w.beginning.Load() && now.Sub(w.usedAt) > idleLife &&
-			(settings.Backoff == 0 || g.Released() == 0) // a new window would let them wait again
+			(settings.Backoff == 0 || !g.HasReleased()) // a new window would let them wait again
 		if changes = w.locks.Expire(settings, now); w.locks.EndWaits(g, settings, now) {
 			w.waiters.Ring()
 		}

@@ -31,6 +31,11 @@ func (g *Group) Released() (n int64) {
 	return n
 }
 
+// HasReleased is Released() > 0, but quick enough for every sweep of an unused window.
+func (g *Group) HasReleased() bool {
+	return slices.ContainsFunc(g.Ranges, func(r Range) bool { return r.Status == Available })
+}
+
 // sparseWindow returns the end of a window that does not count finished and released offsets.
 func (g *Group) sparseWindow(size int64) int64 {
 	at, released := g.Start, int64(0)
