@@ -163,6 +163,28 @@ func TestMemberThatFillsABatchIsNotStalled(t *testing.T) {
 	a.expect()
 }
 
+func TestLapsedClaimAllowsFirstDeliveries(t *testing.T) {
+	a, _, _ := newPair(t, 1, 0)
+	a.waitFor(0, 1)
+	a.ageClaim()
+	a.waitFor(1, 3)
+}
+
+func TestDeliveryKeepsAClaimFromLapsing(t *testing.T) {
+	cs, old := New(Options{}).claims, new(claim)
+	cs.add(old)
+	if cs.delivered(old.member); cs.overran(old, time.Hour) {
+		t.Error("the claim lapses")
+	}
+}
+
+func TestNewClaimDrawsFetches(t *testing.T) {
+	a, b, _ := newPair(t, 0, 1)
+	a.expect(0, 1, 2)
+	b.expect()
+	testwait.True(t, "a to turn fetches away", func() bool { return a.fetch().Elsewhere })
+}
+
 func TestClaimOutlastsAnotherNodesDeliveries(t *testing.T) {
 	a, b, _ := newPair(t, 2, 2)
 	a.waitFor(0, 1)
