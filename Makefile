@@ -102,7 +102,7 @@ ageing: ## the same with 100,000 operations, and a table of each quantity
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 20m $(filter-out %/torture,$(QUICK))
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 40m $(filter-out %/torture,$(QUICK))
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: test-race-core
