@@ -36,6 +36,12 @@ func (a *api) supports(version int16) bool { return version >= a.min && version 
 // flexible says whether a version's header and body have tags.
 func (a *api) flexible(version int16) bool { return version >= a.flexFrom }
 
+// poolsFrame reports whether a request's frame is reused once it is decoded. Byte slices and tagged fields alias
+// the frame, so that is only for the frequent requests, whose handlers read neither.
+func (a *api) poolsFrame() bool {
+	return !a.grouped && (a.key == kmsg.Fetch.Int16() || inShareSession(a.key))
+}
+
 // maxFrame bounds a request of this API.
 func (a *api) maxFrame(l *Limits) int {
 	if a.keepsFrame {
@@ -138,7 +144,7 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 2, "1 1@1+ 1@2+", answer(s.describeCluster)),
 		row(0, 0, "[{ s [4] }]", s.describeProducers),
 		row(0, 0, "[s]", blocking(s.describeTransactions)),
-		grouped(row(0, 2, "[s] [8] 8@1+ s@2+", blocking(s.listTransactions))), // its tags alias the frame
+		grouped(row(0, 2, "[s] [8] 8@1+ s@2+", blocking(s.listTransactions))),
 		grouped(row(0, 1, "s s 4 s s 4 [s] s@1+ s [{ 16 [4] }]", s.consumerGroupHeartbeat)),
 		grouped(row(0, 1, "[s] 1", s.consumerGroupDescribe)),
 		row(0, 1, "[1]@1+", answer(s.listConfigResources)),

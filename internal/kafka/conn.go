@@ -174,7 +174,7 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		frame  []byte
 		pooled *[]byte
 	)
-	if a.keepsFrame || a.grouped || a.rule.secret || size > maxPooled {
+	if !a.poolsFrame() || size > maxPooled {
 		frame = make([]byte, 0, min(size, frameStep))
 	} else {
 		pooled = buffers.get(size)

@@ -16,7 +16,6 @@ type rule struct {
 	beforeLogin bool // it is part of logging in
 	anyCaller   bool // it needs a login and no ACL
 	changes     bool // it is written to the audit log (audit.go)
-	secret      bool // its frame holds credentials, and is not pooled
 }
 
 // rules follow Kafka's code.
@@ -53,7 +52,7 @@ var rules = map[kmsg.Key]rule{
 	kmsg.AlterConfigs:                 {topic: auth.AlterConfigs, group: auth.AlterConfigs, cluster: auth.AlterConfigs, changes: true},
 	kmsg.AlterReplicaLogDirs:          {cluster: auth.Alter}, // there is one directory, so nothing changes
 	kmsg.DescribeLogDirs:              {cluster: auth.Describe},
-	kmsg.SASLAuthenticate:             {beforeLogin: true, secret: true},
+	kmsg.SASLAuthenticate:             {beforeLogin: true},
 	kmsg.CreatePartitions:             {topic: auth.Alter, changes: true},
 	kmsg.DeleteGroups:                 {group: auth.Delete, changes: true},
 	kmsg.ElectLeaders:                 {cluster: auth.Alter, changes: true},
@@ -64,7 +63,7 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeClientQuotas:         {cluster: auth.DescribeConfigs},
 	kmsg.AlterClientQuotas:            {cluster: auth.AlterConfigs, changes: true},
 	kmsg.DescribeUserSCRAMCredentials: {cluster: auth.Describe},
-	kmsg.AlterUserSCRAMCredentials:    {cluster: auth.Alter, changes: true, secret: true},
+	kmsg.AlterUserSCRAMCredentials:    {cluster: auth.Alter, changes: true},
 	kmsg.DescribeQuorum:               {cluster: auth.Describe},
 	kmsg.UpdateFeatures:               {cluster: auth.Alter}, // it changes nothing
 	kmsg.DescribeCluster:              {anyCaller: true},
