@@ -137,7 +137,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
 		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
 		CatchUpRate: c.CatchUpRate, CatchUps: c.CatchUpConcurrency, MoveRate: c.RebalanceRate,
-		OnFatal: n.diskFailed, FS: c.FS, Logger: n.log, Registerer: c.Registerer,
+		OnFatal: n.logFailed, FS: c.FS, Logger: n.log, Registerer: c.Registerer,
 	})
 	if err != nil {
 		return datadir.WithRemedy(err)

@@ -3,6 +3,8 @@ package node
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // checkLogs ends a node whose directory no longer holds the logs that it writes to: nothing that it
@@ -13,6 +15,15 @@ func (n *Node) checkLogs() error {
 		n.lostLog(err)
 	}
 	return err
+}
+
+// logFailed ends a node whose log has failed. The log may miss a file before checkLogs does.
+func (n *Node) logFailed(err error) {
+	if vfs.Missing(err) {
+		n.lostLog(fmt.Errorf("a file of the log %w: %w", vfs.ErrLost, err))
+		return
+	}
+	n.diskFailed(err)
 }
 
 func (n *Node) lostLog(err error) {
