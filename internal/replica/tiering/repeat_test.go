@@ -47,6 +47,9 @@ func TestSlowStoreGetsFewRepetitions(t *testing.T) {
 						for _, takes := range []time.Duration{0, latency + 1} { // an index and a chunk
 							prints(t, "[]", nil)(r.do(t.Context(), func(ctx context.Context) ([]byte, error) {
 								requests.Add(1)
+								if takes == 0 { // concurrent timers in a bubble can crash the race detector: go.dev/issue/78156
+									return nil, nil
+								}
 								return nil, pace.Sleep(ctx, takes)
 							}))
 						}

@@ -48,7 +48,8 @@ func TestCrashExhaustsNoOtherJob(t *testing.T) {
 	setAll(t, s.admin, "group.share.min.session.timeout.ms", "1000")
 	q := s.filledLetterQueue("jobs", 3, 20, false)
 	q.createDestination(1)
-	for name, value := range map[string]string{config.ShareDeliveryLimit: "3", config.ShareSessionTimeout: "1000"} {
+	// A live worker must not expire: it would drop the response that is on its way.
+	for name, value := range map[string]string{config.ShareDeliveryLimit: "3", config.ShareSessionTimeout: "6000"} {
 		mustSucceed(t, alterConfig(t, s.client, kmsg.ConfigResourceTypeGroupConfig, q.name, name, value))
 	}
 	got := map[[2]int64]int32{}
