@@ -11,7 +11,8 @@ import (
 
 func TestLogThatMissesAFileDoesNotBlameTheDisk(t *testing.T) {
 	for cause, lost := range map[error]bool{fs.ErrNotExist: true, syscall.EIO: false} {
-		n := &Node{fatal: make(chan error, 1)}
+		var n Node
+		n.fatal = make(chan error, 1)
 		n.logFailed(cause)
 		if err := <-n.fatal; errors.Is(err, vfs.ErrLost) != lost || !errors.Is(err, cause) {
 			t.Errorf("%v ends the node with %v", cause, err)
