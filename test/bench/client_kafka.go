@@ -214,6 +214,9 @@ func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, er
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(k.codec), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(how.linger), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
+	if how.codec != "" {
+		opts = append(opts, kgo.ProducerBatchCompression(codecs[how.codec]))
+	}
 	if how.eager {
 		opts = append(opts, kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 2 * time.Millisecond }))
 	}

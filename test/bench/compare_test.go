@@ -62,6 +62,17 @@ func TestLimits(t *testing.T) {
 }
 
 // A limit with a misspelt name would never be measured.
+func TestLimitAgainstAnotherFigure(t *testing.T) {
+	l := limit{workload: "limited:1", figure: "p99_ms", than: "steady:1", thanFigure: "p50_ms", most: true, bound: 8}
+	reached, met := l.judge(summarise([]round{
+		{Workload: "limited:1", System: "raftsman", Figures: figures{"p50_ms": 20, "p99_ms": 90}},
+		{Workload: "steady:1", System: "raftsman", Figures: figures{"p50_ms": 10, "p99_ms": 30}},
+	}))
+	if reached != 9 || met {
+		t.Errorf("%v: %v, %v", l, reached, met)
+	}
+}
+
 func TestLimitsNameWhatThereIs(t *testing.T) {
 	figure := strings.Join(figureOrder, " ")
 	for _, l := range limits {

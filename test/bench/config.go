@@ -36,6 +36,7 @@ type config struct {
 	others         float64
 	fillCache      bool
 	retain         int64
+	volume         volumeLimits
 
 	size, window, clients int
 	readBytes             int64
@@ -71,14 +72,16 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.Float64Var(&cfg.others, "others", 0.1, "cores that anything else may use during a round; with more it is discarded and made again")
 	f.BoolVar(&cfg.fillCache, "fill-cache", true, "fill free memory with page cache before the first round, by a file in -dir that is as large")
 	f.Int64Var(&cfg.retain, "retain", 8<<30, "bytes that a node keeps of all partitions together; kfake at most an eighth of the memory")
+	f.Int64Var(&cfg.volume.operations, "volume-iops", 3000, "writes a second that each node's volume takes (limited, limited-*)")
+	f.Int64Var(&cfg.volume.bytes, "volume-bytes", 125e6, "bytes a second that each node's volume takes (limited, limited-*)")
 	f.IntVar(&cfg.size, "size", 1024, "bytes of a message, which can't be compressed")
 	f.IntVar(&cfg.window, "window", 1024, "messages outstanding, all partitions together (pipelined, failover, soak)")
 	f.IntVar(&cfg.clients, "clients", 16, "producers with connections of their own, at most one a partition (pipelined, failover, soak)")
-	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold, read-remote, beside-read, share, mirror)")
+	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-first, read-warm, read-cold, read-remote, beside-read, share, mirror)")
 	f.IntVar(&cfg.readBatch, "read-batch", 16, "messages in each batch of -read-bytes")
 	f.IntVar(&cfg.readers, "readers", 4, "consumers that share the partitions to read -read-bytes")
 	f.IntVar(&cfg.consumers, "consumers", 1000, "consumers, dealt out to the partitions (tail)")
-	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (paced, tail, consumers, fan-out, beside-read)")
+	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (paced, producers, tail, consumers, fan-out, beside-read)")
 	f.IntVar(&cfg.connections, "connections", 100, "producers with one message outstanding (connections)")
 	f.IntVar(&cfg.kills, "kills", 10, "leaders killed in a round (failover)")
 	f.DurationVar(&cfg.settle, "settle", 15*time.Second, "how long nothing is done before idleness is measured (idle)")
@@ -136,7 +139,8 @@ func (cfg *config) check() (remove func(), err error) {
 		cfg.chosen = append(cfg.chosen, w)
 	}
 	for name, v := range map[string]int{"rounds": cfg.rounds, "tries": cfg.tries, "window": cfg.window, "clients": cfg.clients,
-		"consumers": cfg.consumers, "rate": cfg.rate, "connections": cfg.connections, "kills": cfg.kills, "readers": cfg.readers, "read-batch": cfg.readBatch} {
+		"consumers": cfg.consumers, "rate": cfg.rate, "connections": cfg.connections, "kills": cfg.kills, "readers": cfg.readers, "read-batch": cfg.readBatch,
+		"volume-iops": int(cfg.volume.operations), "volume-bytes": int(cfg.volume.bytes)} {
 		if v < 1 {
 			return remove, fmt.Errorf("-%s %d: want at least 1", name, v)
 		}

@@ -36,7 +36,7 @@ func TestFlagsAreChecked(t *testing.T) {
 		{"-workloads", "single@"}, {"-workloads", "single@raftsman+released"},
 		{"-systems", tiered}, {"-workloads", "mirror"}, {"-workloads", "read-remote"},
 		{"-systems", "kafka"}, {"-systems", "base"}, {"-compression", "zip"}, {"-compression", "lz4"}, {"-systems", ""}, {"-workloads", "piped"}, {"-workloads", "single:0"}, {"-workloads", "single:many"},
-		{"-rounds", "0"}, {"-size", "15"}, {"-size", "2000000"}, {"-round", "0s"}, {"-retain", "1000"}, {"-read-bytes", "67108864"},
+		{"-rounds", "0"}, {"-volume-iops", "0"}, {"-size", "15"}, {"-size", "2000000"}, {"-round", "0s"}, {"-retain", "1000"}, {"-read-bytes", "67108864"},
 		{"-dir", "/dev/shm/raftsman-bench-test"}, {"-retain", "9000000000000000"},
 	} {
 		if _, err := configured(t, c...); err == nil {

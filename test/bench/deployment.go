@@ -20,13 +20,16 @@ type deployment struct {
 	migration *migration // nil outside the workload mirror
 }
 
-func deploy(ctx context.Context, cfg *config, s *system, ownDisk bool) (*deployment, error) {
+func deploy(ctx context.Context, cfg *config, s *system, w *workload) (*deployment, error) {
 	dir, err := os.MkdirTemp(cfg.dir, "round-")
 	if err != nil {
 		return nil, err
 	}
 	d := &deployment{ps: &processes{dir: dir}}
-	if ownDisk {
+	if w.limited {
+		d.ps.limits = &cfg.volume
+	}
+	if w.ownDisk {
 		d.disk, err = newDisk(ctx, dir, cfg.room())
 	}
 	if err == nil {
@@ -45,6 +48,9 @@ func (d *deployment) remove() {
 		d.client.close()
 	}
 	d.ps.stop()
+	for _, v := range d.ps.volumes {
+		v.remove()
+	}
 	if d.disk != nil {
 		d.disk.remove()
 	}
@@ -88,7 +94,7 @@ func (kept standby) take(ctx context.Context, cfg *config, w *choice, s *system)
 		delete(kept, standbyKey(w, s))
 		return d, nil
 	}
-	return deploy(ctx, cfg, s, w.ownDisk)
+	return deploy(ctx, cfg, s, w.workload)
 }
 
 // release keeps a deployment for its next round, or removes it.

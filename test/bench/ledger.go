@@ -38,6 +38,9 @@ func noiseFrom(id uint64) int { return int(id * 61 % uint64(len(noise))) }
 
 // parse returns identity and age of a message.
 func parse(b []byte) (id uint64, sent time.Time, err error) {
+	if isJSON(b) {
+		return parseJSON(b)
+	}
 	if len(b) < headerBytes {
 		return 0, sent, fmt.Errorf("a message of %d bytes is none of ours", len(b))
 	}
@@ -46,6 +49,9 @@ func parse(b []byte) (id uint64, sent time.Time, err error) {
 
 // intact looks at every byte.
 func intact(b []byte, id uint64) bool {
+	if isJSON(b) {
+		return intactJSON(b, id)
+	}
 	for rest, from := b[headerBytes:], noiseFrom(id); len(rest) > 0; from = 0 {
 		n := min(len(rest), len(noise)-from)
 		if string(rest[:n]) != string(noise[from:from+n]) {

@@ -4,17 +4,19 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"strings"
 )
 
 // A limit is something that raftsman has to reach.
 type limit struct {
-	workload string
-	of       string // a system; "" for raftsman
-	figure   string
-	than     string  // a system, or an own workload; "" for a figure by itself
-	most     bool    // at most; else at least
-	bound    float64 // of the ratio to the other, or of the figure itself
-	worst    bool    // of the worst round, instead of the median
+	workload   string
+	of         string // a system; "" for raftsman
+	figure     string
+	than       string  // a system, or an own workload; "" for a figure by itself
+	thanFigure string  // of the other, if it is not the same
+	most       bool    // at most; else at least
+	bound      float64 // of the ratio to the other, or of the figure itself
+	worst      bool    // of the worst round, instead of the median
 }
 
 const (
@@ -43,6 +45,12 @@ var limits = []limit{
 	{workload: "consumers:1000", figure: "p99_ms", than: released, most: true, bound: 0.25},
 	{workload: "beside-busy:24", figure: "p99_ms", than: released, most: true, bound: 3},
 	{workload: "beside-create:24", figure: "p99_ms", than: released, most: true, bound: 3},
+
+	{workload: "limited:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 8},
+	{workload: "limited-compact:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 15},
+	{workload: "limited-rebuild:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 15},
+	{workload: "read-first:16", figure: "rate", than: kafkaDefault, bound: 0.85},
+	{workload: "create:20000", figure: "change_ms", than: "create:2000", most: true, bound: 2},
 
 	{workload: "keyed:1000", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:1", figure: "rate", than: baseSystem, bound: 0.95},
@@ -101,7 +109,7 @@ func (l limit) String() string {
 		sign = "≤"
 	}
 	if l.than != "" {
-		of = " × " + l.than
+		of = " × " + strings.TrimSpace(l.than+" "+l.thanFigure)
 	}
 	s := fmt.Sprintf("%s %s %s %s%s", l.workload, l.figure, sign, number(l.bound), of)
 	if l.of != "" {
@@ -122,9 +130,10 @@ func (l limit) judge(all summaries) (reached float64, met bool) {
 	}
 	reached = own
 	if l.than != "" {
-		than, ok := all.figure(l.workload, l.than, l.figure, l.worst)
+		figure := cmp.Or(l.thanFigure, l.figure)
+		than, ok := all.figure(l.workload, l.than, figure, l.worst)
 		if _, own := all[l.than]; own {
-			than, ok = all.figure(l.than, l.system(), l.figure, l.worst)
+			than, ok = all.figure(l.than, l.system(), figure, l.worst)
 		}
 		if !ok || than == 0 {
 			return math.NaN(), false

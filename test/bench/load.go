@@ -14,6 +14,8 @@ type load struct {
 	lanes     []*lane
 	ledgers   []*ledger // by partition
 	keyed     bool
+	size      int // of a message
+	fill      func(b []byte, id uint64, sent time.Time)
 	producers []producer
 	latency   atomic.Pointer[histogram] // from send to acknowledgement
 	acked     atomic.Uint64
@@ -33,7 +35,10 @@ type loading struct {
 	limit   uint64 // messages of each lane; 0: as many as can be
 	keyed   bool   // each message has a key, whose hash chooses its partition
 	linger  time.Duration
-	eager   bool // see producing
+	eager   bool   // see producing
+	codec   string // see producing
+	json    bool   // small JSON messages instead of -size bytes of noise
+	rate    int    // messages a second of a steady load; 0: -rate
 }
 
 // A lane sends to one partition, or to all if its load is keyed.
@@ -66,14 +71,17 @@ func startLoad(ctx context.Context, e *env, how loading) (*load, error) {
 
 // makeLoad makes lanes and producers. Senders have to end when the context ends that it returns.
 func makeLoad(ctx context.Context, e *env, how loading) (*load, context.Context, error) {
-	l := &load{limit: how.limit, ledgers: e.ledgers, keyed: how.keyed}
+	l := &load{limit: how.limit, ledgers: e.ledgers, keyed: how.keyed, size: e.cfg.size, fill: fill}
+	if how.json {
+		l.size, l.fill = jsonBytes, fillJSON
+	}
 	l.latency.Store(new(histogram))
 	lanes := cmp.Or(how.lanes, e.partitions)
 	for i := range lanes {
 		l.lanes = append(l.lanes, newLane(l, e, i, windowOf(i, how.window, lanes)))
 	}
 	for _, numbers := range deal(lanes, how.clients) {
-		p, err := e.client.producer(ctx, producing{done: done, keyed: how.keyed, linger: how.linger, eager: how.eager})
+		p, err := e.client.producer(ctx, producing{done: done, keyed: how.keyed, linger: how.linger, eager: how.eager, codec: how.codec})
 		if err != nil {
 			l.close()
 			return nil, nil, fmt.Errorf("make a producer: %w", err)
@@ -109,7 +117,7 @@ func newLane(l *load, e *env, number, window int) *lane {
 	p := number % e.partitions
 	ln := &lane{load: l, number: number, partition: p, last: time.Now(), free: make(chan *message, window)}
 	for range window {
-		ln.free <- &message{lane: ln, partition: p, value: make([]byte, e.cfg.size)}
+		ln.free <- &message{lane: ln, partition: p, value: make([]byte, l.size)}
 	}
 	return ln
 }
@@ -134,7 +142,7 @@ func (ln *lane) send(ctx context.Context) {
 			}
 		}
 		m.sent = time.Now()
-		fill(m.value, m.id, m.sent)
+		ln.load.fill(m.value, m.id, m.sent)
 		ln.producer.send(m)
 	}
 }

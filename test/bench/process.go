@@ -41,6 +41,9 @@ type processes struct {
 	all   []*process
 	env   []string    // added to the environment of new processes
 	store *storeProxy // nil without tiered storage
+
+	limits  *volumeLimits // of each node; nil: none
+	volumes []*volume
 }
 
 // spawn starts a process that is stopped with the others.
@@ -49,6 +52,13 @@ func (ps *processes) spawn(role, name string, args ...string) error {
 	env := slices.DeleteFunc(child.Environ(ps.env...), func(v string) bool {
 		return strings.HasPrefix(v, "GOMEMLIMIT=") || strings.HasPrefix(v, "GOGC=")
 	})
+	if role == "node" && ps.limits != nil {
+		v, err := newVolume(ps.dir, *ps.limits)
+		if err != nil {
+			return err
+		}
+		ps.volumes, args = append(ps.volumes, v), v.wrap(args)
+	}
 	p := &process{role: role, Process: child.Process{Name: name, Args: args, Log: filepath.Join(ps.dir, name+".log"), Env: env}}
 	if err := p.Start(); err != nil {
 		return err

@@ -72,7 +72,8 @@ type producing struct {
 	// keyed: a message's identity is its key.
 	keyed  bool
 	linger time.Duration
-	eager  bool // franz-go retries and asks for metadata almost at once
+	eager  bool   // franz-go retries and asks for metadata almost at once
+	codec  string // replaces -compression, if set
 }
 
 // binary returns the path of a built program.

@@ -75,7 +75,8 @@ func TestSystems(t *testing.T) {
 }
 
 func TestWorkloadsOfManyPartitions(t *testing.T) {
-	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30", "read-warm:30", "fan-out:30", "beside-read:30"} {
+	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30", "read-warm:30", "fan-out:30", "beside-read:30",
+		"read-first:30", "first-writes:30", "producers:30", "json-lz4:30", "json-zstd:30"} {
 		t.Run(workload, func(t *testing.T) {
 			cfg := short(t, "raftsman", workload)
 			w := *cfg.chosen[0].workload

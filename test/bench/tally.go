@@ -15,6 +15,8 @@ type tally struct {
 	epochs                     map[int32]int32 // by partition
 	records, entries, requests float64         // 0 without raftsman's metrics
 	uploaded                   int64           // bytes, to tiered storage
+	at                         time.Time
+	writes, bytes              float64 // the mean of the limited volumes
 }
 
 func (e *env) tally(ctx context.Context) (t tally, err error) {
@@ -28,6 +30,15 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 	}
 	if e.ps.store != nil {
 		t.uploaded = e.ps.store.uploaded.Load()
+	}
+	t.at = time.Now()
+	for _, v := range e.ps.volumes {
+		writes, bytes, err := v.written()
+		if err != nil {
+			return t, err
+		}
+		t.writes += float64(writes) / float64(len(e.ps.volumes))
+		t.bytes += float64(bytes) / float64(len(e.ps.volumes))
 	}
 	for _, p := range e.ps.nodes() {
 		if p.metrics == "" {
@@ -51,6 +62,9 @@ func (t tally) since(before tally, f figures) {
 		if epoch != before.epochs[partition] {
 			f["leader_changes"]++
 		}
+	}
+	if seconds := t.at.Sub(before.at).Seconds(); t.writes > 0 {
+		f["volume_writes"], f["volume_mb_s"] = (t.writes-before.writes)/seconds, (t.bytes-before.bytes)/1e6/seconds
 	}
 	if records := t.records - before.records; t.entries > before.entries && t.requests > before.requests {
 		f["per_entry"], f["per_request"] = records/(t.entries-before.entries), records/(t.requests-before.requests)

@@ -25,7 +25,7 @@ func (e *env) warmUp(ctx context.Context, l *load) error { return e.warmUpBy(ctx
 // warmUpBy is warmUp for any work that counts its records.
 func (e *env) warmUpBy(ctx context.Context, records *atomic.Uint64) error {
 	w := &e.warmth
-	if !e.system.jvm() || slices.Contains(w.workloads, e.workload) {
+	if !e.cold() {
 		return pass(ctx, e.cfg.warm)
 	}
 	var rates []float64
@@ -40,6 +40,9 @@ func (e *env) warmUpBy(ctx context.Context, records *atomic.Uint64) error {
 	w.workloads = append(w.workloads, e.workload)
 	return nil
 }
+
+// cold reports whether the system is a JVM that has not warmed up for the workload.
+func (e *env) cold() bool { return e.system.jvm() && !slices.Contains(e.warmth.workloads, e.workload) }
 
 // rising says whether one of the last three rates is clearly above all earlier ones.
 func rising(rates []float64) bool {

@@ -21,6 +21,25 @@ func readCold(ctx context.Context, e *env) (figures, error) {
 	return readPasses(ctx, e, dropPageCache)
 }
 
+// readFirst finds in the page cache only what the writes left there. A JVM first warms up on another backlog.
+func readFirst(ctx context.Context, e *env) (figures, error) {
+	b, err := writeBacklog(ctx, e, e.cfg.readBytes)
+	if err != nil {
+		return nil, err
+	}
+	if e.cold() {
+		if err := errors.Join(b.warmUp(ctx), e.empty(ctx), e.create(ctx)); err != nil {
+			return nil, err
+		}
+		for p := range e.ledgers {
+			e.ledgers[p] = &ledger{}
+		}
+		return readFirst(ctx, e)
+	}
+	err = e.measure(func() error { return b.read(ctx) })
+	return e.perMessage(max(b.consumed.Load(), 1)), err
+}
+
 // readPasses writes a backlog and reads it repeatedly for a round. The figure "rate.first" is that of
 // the pass right after writing, which finds in the page cache only what the writes left there.
 func readPasses(ctx context.Context, e *env, beforePass func() error) (figures, error) {

@@ -35,8 +35,15 @@ func rebuild(ctx context.Context, e *env) (figures, error) {
 	return f, nil
 }
 
+// A starter starts a load.
+type starter func(context.Context, *env) (*load, error)
+
+func startSingles(ctx context.Context, e *env) (*load, error) {
+	return startLoad(ctx, e, loading{window: 1, clients: e.cfg.clients, linger: linger})
+}
+
 // besideRebuild measures producers' latency while a node is down, and then while it is rebuilt.
-func besideRebuild(ctx context.Context, e *env) (figures, error) {
+func (start starter) besideRebuild(ctx context.Context, e *env) (figures, error) {
 	r, err := stopFilledNode(ctx, e)
 	if err != nil {
 		return nil, err
@@ -44,7 +51,7 @@ func besideRebuild(ctx context.Context, e *env) (figures, error) {
 	if err := r.emptyDisk(); err != nil {
 		return nil, err
 	}
-	l, err := startLoad(ctx, e, loading{window: 1, clients: e.cfg.clients, linger: linger})
+	l, err := start(ctx, e)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,14 +133,14 @@ func waiting(tailers []tailer) error {
 // backlog is how many messages may be without an answer before a steady load waits.
 const backlog = 1 << 14
 
-// startSteady sends at -rate, whatever is acknowledged.
+// startSteady sends at a fixed rate, whatever is acknowledged.
 func startSteady(ctx context.Context, e *env, how loading) (*load, error) {
 	how.window = backlog
 	l, ctx, err := makeLoad(ctx, e, how)
 	if err != nil {
 		return nil, err
 	}
-	l.senders.Go(func() { l.sendSteadily(ctx, e.cfg.rate) })
+	l.senders.Go(func() { l.sendSteadily(ctx, cmp.Or(how.rate, e.cfg.rate)) })
 	return l, nil
 }
 
@@ -164,7 +165,7 @@ func (l *load) sendSteadily(ctx context.Context, rate int) {
 					m.id, seqs[ln.number] = identity(ln.number, seqs[ln.number]), seqs[ln.number]+1
 				}
 				m.sent = due
-				fill(m.value, m.id, m.sent)
+				l.fill(m.value, m.id, m.sent)
 				ln.producer.send(m)
 			}
 		}

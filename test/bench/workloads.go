@@ -21,19 +21,30 @@ type workload struct {
 	tiered     bool // only for the system with tiered storage
 	mirrors    bool // creates its own topic, and uses the same processes in all rounds
 	workers    bool // has one partition, and its number is that of env.workers
+	franzGo    bool // needs that client's producer
 	ownDisk    bool // env.disk
+	limited    bool // each node has the limits of a volume
 	fresh      bool // needs processes of its own: it kills them, or leaves more than its topic
 }
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
 	{name: "paced", partitions: 16, run: paced, help: "latency of producers at -rate, with 5 ms of linger"},
+	{name: "steady", partitions: 1000, run: steadyLatency, help: "the same at 15 MB a second"},
+	{name: "limited", partitions: 1000, run: steadyLatency, limited: true, root: true, help: "steady, with -volume-iops and -volume-bytes for each node; needs root"},
+	{name: "limited-compact", partitions: 1000, run: steadyWhileCompacting, limited: true, root: true, help: "the same while -read-bytes of another topic are compacted"},
+	{name: "limited-rebuild", partitions: 1000, run: starter(startSteadyBytes).besideRebuild, limited: true, root: true, help: "the same while a node with -read-bytes is rebuilt"},
+	{name: "first-writes", partitions: 10000, run: firstWrites, fresh: true, help: "latency of 5,000 messages a second to new partitions, without a warm-up"},
+	{name: "producers", partitions: 16, run: manyProducers, help: "latency of 1,000 producers that share -rate"},
+	{name: "json-lz4", partitions: 16, run: smallJSON("lz4"), franzGo: true, help: "JSON messages of 192 bytes with lz4 and 5 ms of linger, as many as go through"},
+	{name: "json-zstd", partitions: 16, run: smallJSON("zstd"), franzGo: true, help: "the same with zstd"},
 	{name: "keyed", partitions: 1000, run: keyed, help: "four producers with 5 ms of linger and 4,096 keyed messages outstanding"},
 	{name: "requests", partitions: 1000, run: largeRequests, help: "requests of 333 batches with one message each, from a client that takes little CPU"},
 	{name: "single", partitions: 1, run: single, help: "one message at a time"},
 	{name: "connections", partitions: 1, run: connections, help: "-connections producers, each with one message at a time"},
 	{name: "transaction", partitions: 4, run: transacting(1), help: "commits of one producer, each with ten records; for raftsman and Kafka"},
 	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
+	{name: "read-first", partitions: 16, run: readFirst, help: "one read of -read-bytes, right after they were written"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "read-remote", partitions: 1, run: readRemote, tiered: true, help: "one consumer of -read-bytes in tiered storage; compared with downloading the objects, one and eight at a time"},
@@ -49,7 +60,7 @@ var workloads = []workload{
 	{name: "beside-busy", partitions: 24, run: besideBusy, help: "latency of quiet partitions while a neighbour is written at full speed"},
 	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, help: "the same while 1,000 partitions are created"},
 	{name: "rebuild", partitions: 16, run: rebuild, fresh: true, onDisk: true, help: "a node with -read-bytes restarts with an empty disk; compared with copying its segments"},
-	{name: "beside-rebuild", partitions: 16, run: besideRebuild, fresh: true, onDisk: true, help: "latency during such a rebuild, of one message at a time per partition with 5 ms of linger"},
+	{name: "beside-rebuild", partitions: 16, run: starter(startSingles).besideRebuild, fresh: true, onDisk: true, help: "latency during such a rebuild, of one message at a time per partition with 5 ms of linger"},
 	{name: "replace", partitions: 4, run: replacing(1), tiered: true, help: "a rebuild with a history of -read-bytes in tiered storage, half of which is also local"},
 	{name: "replace-10x", partitions: 4, run: replacing(10), tiered: true, help: "the same with ten times the history, and the same local bytes"},
 	{name: mirrorWorkload, partitions: 16, run: mirroring, mirrors: true, help: "a copy of -read-bytes from one Kafka broker; for the systems raftsman and mirrormaker"},
@@ -67,7 +78,7 @@ const defaultWorkloads = "pipelined:1,pipelined:16,pipelined:1000,keyed,requests
 func workloadHelp() string {
 	var b strings.Builder
 	for _, w := range workloads {
-		fmt.Fprintf(&b, "  %-14s %s\n", w.name, w.help)
+		fmt.Fprintf(&b, "  %-15s %s\n", w.name, w.help)
 	}
 	return b.String()
 }
@@ -87,7 +98,10 @@ func (w *workload) suits(s *system) bool {
 	if w.mirrors {
 		return s.name == "raftsman" || s.name == mirrorMaker
 	}
-	return s.name != mirrorMaker && !(w.onDisk && s.inMemory)
+	if w.limited && (s.jvm() || s.inMemory) { // cgroup v1 does not limit Kafka's writes through the page cache
+		return false
+	}
+	return s.name != mirrorMaker && !(w.franzGo && s.name == byLibrdkafka) && !(w.onDisk && s.inMemory)
 }
 
 // maxPartitions is what a run may ask of a system.
@@ -137,6 +151,11 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 	if err := e.warmUp(ctx, l); err != nil {
 		return nil, err
 	}
+	return e.count(ctx, l, func() error { return pass(ctx, e.cfg.round) })
+}
+
+// count measures a load while span runs.
+func (e *env) count(ctx context.Context, l *load, span func() error) (figures, error) {
 	before, err := e.tally(ctx)
 	if err != nil {
 		return nil, err
@@ -146,7 +165,7 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 	err = e.measure(func() error {
 		l.latency.Store(h)
 		n = l.acked.Load()
-		err := pass(ctx, e.cfg.round)
+		err := span()
 		n = l.acked.Load() - n
 		return err
 	})
@@ -155,17 +174,24 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 		return nil, err
 	}
 	if n == 0 {
-		return nil, fmt.Errorf("nothing was acknowledged in %v%s", e.cfg.round, l.said())
+		return nil, fmt.Errorf("nothing was acknowledged in %.1f s%s", e.used.Seconds, l.said())
 	}
 	f := e.perMessage(n)
 	f["p50_ms"], f["p99_ms"] = millis(h.quantile(0.5)), millis(h.quantile(0.99))
 	if failed := l.failed.Load(); failed > 0 {
 		f["failed"] = float64(failed)
 	}
+	for _, node := range e.ps.nodes() {
+		bytes, err := node.resident()
+		if err != nil {
+			return nil, err
+		}
+		f["node_mib"] = max(f["node_mib"], bytes/(1<<20))
+	}
 	after, err := e.tally(ctx)
 	after.since(before, f)
 	if e.ps.store != nil { // well below 1, the uploads fall behind
-		f["uploaded"] = float64(after.uploaded-before.uploaded) / float64(n*uint64(e.cfg.size))
+		f["uploaded"] = float64(after.uploaded-before.uploaded) / float64(n*uint64(l.size))
 	}
 	return f, err
 }
