@@ -14,8 +14,7 @@ type Limiter struct {
 	Rate  int64 // bytes per second; 0 or less is no limit
 	Clock Clock // nil is real time
 
-	override, adapted atomic.Int64
-	passed            atomic.Int64
+	override atomic.Int64
 
 	mu   sync.Mutex
 	free time.Time // when the bytes reserved so far have passed
@@ -30,14 +29,11 @@ type Clock interface {
 // Override replaces Rate for the bytes that are reserved from now on. 0 returns to Rate.
 func (l *Limiter) Override(rate int64) { l.override.Store(rate) }
 
-// Adapt sets the rate that applies while there is neither a Rate nor an Override.
-func (l *Limiter) Adapt(rate int64) { l.adapted.Store(rate) }
+// IsSet reports whether there is a Rate or an Override, even a negative one.
+func (l *Limiter) IsSet() bool { return l.Rate != 0 || l.override.Load() != 0 }
 
 // Limit returns the rate that applies now; 0 is no limit.
-func (l *Limiter) Limit() int64 { return max(cmp.Or(l.override.Load(), l.Rate, l.adapted.Load()), 0) }
-
-// TakePassed returns how many bytes have finished their Wait since the last call.
-func (l *Limiter) TakePassed() int64 { return l.passed.Swap(0) }
+func (l *Limiter) Limit() int64 { return max(cmp.Or(l.override.Load(), l.Rate), 0) }
 
 // Reserve counts n bytes against the rate, and returns how long they have to wait.
 func (l *Limiter) Reserve(n int64) time.Duration {
@@ -60,7 +56,6 @@ func (l *Limiter) Reserve(n int64) time.Duration {
 
 // Wait returns when n bytes may pass, or ctx has ended.
 func (l *Limiter) Wait(ctx context.Context, n int64) error {
-	defer l.passed.Add(n)
 	switch {
 	case l.Limit() <= 0:
 		return context.Cause(ctx)

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -166,7 +167,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 		Memory: memory,
 		Wait: func(ctx context.Context, bytes int) error {
 			defer jobs.Compaction.Begin(c.Logger, key)
-			return c.pace.Wait(ctx, int64(bytes))
+			return c.Scheduler.Follow(ctx, &c.pace, int64(bytes))
 		},
 	})
 	if err != nil {
@@ -289,6 +290,7 @@ type CompactorOptions struct {
 	CompactionMemory int64
 	Registerer       prometheus.Registerer
 	Replicas         *Manager
+	Scheduler        *iosched.Scheduler // may be nil
 	Logger           *slog.Logger
 
 	// Workers is how many replicas may be compacted at a time; default 1.

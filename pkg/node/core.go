@@ -163,7 +163,7 @@ func (n *Node) openReplicas() (err error) {
 		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
 	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), Ledger: n.disks.Data, Workers: c.cores().SegmentWriters(),
-		TailBytes: memory.Tails(), IndexCacheBytes: memory.IndexCache()}
+		TailBytes: memory.Tails(), IndexCacheBytes: memory.IndexCache(), Scheduler: n.disks.Scheduler()}
 	files.segments(&opts)
 	writer := seglog.NewWriter(opts)
 	n.onClose("segment writer", writer.Close)
@@ -173,13 +173,13 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
-		Tiering: n.tiering, Ledger: n.disks.Data, LostLog: n.lostLog,
+		Tiering: n.tiering, Ledger: n.disks.Data, Scheduler: n.disks.Scheduler(), LostLog: n.lostLog,
 	}); err != nil {
 		return err
 	}
 	compactors := c.cores().Compactors()
 	if n.compactor, err = replica.NewCompactor(replica.CompactorOptions{
-		Workers: compactors, LowSpace: func() bool { return n.monitor.Room() < 2*int64(compactors)*c.SegmentBytes },
+		Workers: compactors, Scheduler: n.disks.Scheduler(), LowSpace: func() bool { return n.monitor.Room() < 2*int64(compactors)*c.SegmentBytes },
 		CompactionRate: c.CompactionRate, CompactionMemory: c.CompactionMemory, Registerer: n.metrics, Replicas: n.replicas, Logger: n.log,
 	}); err != nil {
 		return err

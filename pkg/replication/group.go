@@ -104,6 +104,7 @@ type Group struct {
 	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving
 	wanted    wanted
+	awaited   atomic.Int32 // calls of Snapshot that are under way
 	unapplied unapplied
 	refusal   refusal
 	applied   atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only

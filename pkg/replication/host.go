@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/lineage"
 	"github.com/raftsman/raftsman/internal/storage/manifest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -38,7 +39,7 @@ type Host struct {
 	places    stagePlaces
 	throttle  *pace.Limiter // of the segments that are sent to followers
 	moves     moveThrottles
-	latencies writeLatencies
+	scheduler *iosched.Scheduler
 	defeats   defeats
 	opened    time.Time
 	boltDelay atomic.Int64 // what the last write took, with StoreBoltDB
@@ -71,7 +72,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	id := identity.Identity{ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Incarnation: cfg.Incarnation}
 	h := &Host{cfg: cfg, groups: make(map[uint64]*Group), pressure: make(chan struct{}, 1), opened: time.Now()}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.failover = newFailover(h)
+	h.failover, h.scheduler = newFailover(h), schedulerOf(cfg.Space)
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
 	h.places.max, h.throttle = cfg.CatchUps, &pace.Limiter{Rate: cfg.CatchUpRate}
 	h.moves, h.targetReached = newMoveThrottles(cfg.MoveRate), make(chan struct{}, 1)
@@ -95,7 +96,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
-			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge, Spend: spend,
+			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge, Spend: spend, Scheduler: h.scheduler,
 		})
 		if err != nil {
 			return nil, err
@@ -135,7 +136,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	if h.stageMetrics, err = newStageMetrics(&h.registered, cfg.Registerer); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	if err := h.registered.Register(cfg.Registerer, h.moves); err != nil {
+	if err := h.registered.Register(cfg.Registerer, moveLimits{h}); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	h.handleStaging()
@@ -158,8 +159,7 @@ func (h *Host) Start() error {
 	if h.wal != nil && h.cfg.WALMaxAge > 0 {
 		h.wg.Go(func() { h.expireLoop(h.ctx) })
 	}
-	moves := h.moves
-	h.wg.Go(func() { moves.govern(h.ctx, &h.latencies) })
+	h.wg.Go(h.runScheduler)
 	return nil
 }
 

@@ -77,7 +77,7 @@ func (g *Group) paceHistory(ctx context.Context, follower, last uint64, bytes in
 	if last >= g.raft.LastIndex() || !g.isLearner(follower) || g.lacksLittle(last) {
 		return nil
 	}
-	return awaitCharge(ctx, g.host.moves.out, g.credits.charge(follower, int64(bytes)))
+	return g.host.awaitCharge(ctx, g.host.moves.out, g.credits.charge(follower, int64(bytes)))
 }
 
 // shorten takes a snapshot, and keeps no more of the log than the voters that are

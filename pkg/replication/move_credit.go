@@ -1,13 +1,10 @@
 package replication
 
 import (
-	"context"
 	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // moveCredits exempts new writes from Config.MoveRate. For each byte that a group commits during a
@@ -42,12 +39,4 @@ func (c *moveCredits) charge(learner uint64, bytes int64) int64 {
 	exempt := min(bytes, written-credit.spent)
 	c.byLearner[learner] = moveCredit{credit.spent + exempt, now}
 	return bytes - exempt
-}
-
-// awaitCharge passes charged bytes through a throttle. With none, it does not queue behind other transfers.
-func awaitCharge(ctx context.Context, throttle *pace.Limiter, charged int64) error {
-	if charged == 0 {
-		return context.Cause(ctx)
-	}
-	return throttle.Wait(ctx, charged)
 }

@@ -26,21 +26,21 @@ func TestSetMoveRates(t *testing.T) {
 func TestOnlyAnUnsetMoveRateAdapts(t *testing.T) {
 	check := func(configured, throttle, wantIdle int64, wantGrowth bool) {
 		synctest.Test(t, func(t *testing.T) {
-			h := &Host{moves: newMoveThrottles(configured)}
+			h := &Host{moves: newMoveThrottles(configured), scheduler: schedulerOf(nil), ctx: t.Context()}
 			h.SetMoveRates(throttle, throttle)
-			go h.moves.govern(t.Context(), &h.latencies)
+			go h.runScheduler()
 			transfer := func(through *pace.Limiter, observe func(time.Duration), latency, d time.Duration) int64 {
 				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Millisecond) {
 					observe(latency)
-					if err := through.Wait(t.Context(), fetchBytes); err != nil {
+					if err := h.awaitCharge(t.Context(), through, fetchBytes); err != nil {
 						t.Fatal(err)
 					}
 				}
-				return through.Limit()
+				return h.limitOf(through)
 			}
-			for through, observe := range map[*pace.Limiter]func(time.Duration){h.moves.out: (&Group{host: h}).ObserveCommit, h.moves.in: h.latencies.appends.Observe} {
+			for through, observe := range map[*pace.Limiter]func(time.Duration){h.moves.out: (&Group{host: h}).ObserveCommit, h.moves.in: h.scheduler.Appends.Observe} {
 				time.Sleep(time.Minute)
-				idle := through.Limit()
+				idle := h.limitOf(through)
 				holding := transfer(through, observe, time.Millisecond, 10*time.Second)
 				suffering := transfer(through, observe, time.Second, 2*time.Second)
 				if idle != wantIdle || (holding > MinAdaptiveMoveRate) != wantGrowth || suffering != MinAdaptiveMoveRate {

@@ -47,7 +47,7 @@ func (s *recordedSnapshots) Create(version raft.SnapshotVersion, index, term uin
 	if err != nil {
 		return nil, err
 	}
-	return &recordedSink{SnapshotSink: sink, snapshots: s, index: index, term: term}, nil
+	return &recordedSink{SnapshotSink: sink, snapshots: s, index: index, term: term, began: time.Now()}, nil
 }
 
 type recordedSink struct {
@@ -55,6 +55,7 @@ type recordedSink struct {
 	snapshots *recordedSnapshots
 	index     uint64
 	term      uint64
+	began     time.Time
 	own       bool         // it describes this replica's live state
 	manifest  bytes.Buffer // of a leader
 	done      bool
@@ -159,7 +160,7 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 			wg.Go(func() {
 				defer func() { <-slots }()
 				jobs.Snapshot.Begin(g.log, g)
-				err := g.Snapshot()
+				err := g.snapshotInBackground()
 				jobs.Snapshot.Note(g.log, g, err)
 				if err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
 					g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
@@ -265,7 +266,7 @@ func (h *Host) snapshotLimit(groups, weight int) (limit int64, pinning uint64) {
 	if stats.UsedBytes < crowdedFrom(h.cfg.WALSizeLimit, weight) { // spares stay, however many snapshots there are
 		return limit, 0
 	}
-	share := h.cfg.WALSizeLimit / 8 / int64(max(groups, 1))
+	share := h.cfg.WALSizeLimit / 4 / int64(max(groups, 1)) // twice what a snapshot leaves
 	return min(limit, max(share, leastSnapshot)), stats.PinnedBy
 }
 
@@ -295,6 +296,12 @@ func weightOf(groups []*Group) (weight int) {
 // Snapshot takes a snapshot now, and releases the log behind it but for what
 // followers may still need. That there is nothing new is no error.
 func (g *Group) Snapshot() error {
+	g.awaited.Add(1)
+	defer g.awaited.Add(-1)
+	return g.snapshot()
+}
+
+func (g *Group) snapshot() error {
 	if s, ok := g.store.(sized); ok {
 		if err := g.keep(g.trailing(s)); err != nil {
 			return err

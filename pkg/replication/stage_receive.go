@@ -275,5 +275,5 @@ func (h *Host) fetchPart(ctx context.Context, node int32, request, p []byte, thr
 	if kind == kindMoveFetch {
 		charged = min(charged, int64(binary.BigEndian.Uint32(got[len(p):])))
 	}
-	return awaitCharge(ctx, throttle, charged)
+	return h.awaitCharge(ctx, throttle, charged)
 }

@@ -234,7 +234,7 @@ func (r *round) charge(n int64) int64 {
 func (r *round) read(file, off int64, n int, charged int64) ([]byte, error) {
 	s := r.sender
 	r.idle.Reset(stageIdle)
-	if err := awaitCharge(r.ctx, r.throttle, charged); err != nil {
+	if err := s.g.host.awaitCharge(r.ctx, r.throttle, charged); err != nil {
 		return nil, err
 	}
 	r.mu.Lock()
@@ -265,7 +265,7 @@ func (r *round) tell(now time.Time) {
 		r.told = now
 	}
 	if now.Sub(r.told) >= progressEvery {
-		r.sender.g.log.Info("sending segments", "peer", r.sender.peer, "node", r.sender.node, "sent_bytes", r.sender.sent, "limit_bytes_per_second", r.throttle.Limit())
+		r.sender.g.log.Info("sending segments", "peer", r.sender.peer, "node", r.sender.node, "sent_bytes", r.sender.sent, "limit_bytes_per_second", r.sender.g.host.limitOf(r.throttle))
 		r.told = now
 	}
 }

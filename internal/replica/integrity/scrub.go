@@ -113,7 +113,7 @@ func (s *scrubber) wait(ctx context.Context, bytes int64) error {
 	}
 	owed := s.owed
 	s.owed = 0
-	return s.pace.Wait(ctx, owed)
+	return s.in.Scheduler.Bulk(ctx, &s.pace, owed)
 }
 
 // found reports damage that was not known, and has it mended.

@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -28,14 +29,15 @@ type Options struct {
 	CompactionMemory int64 // for comparing compacted replicas
 	Registerer       prometheus.Registerer
 
-	Store    *cluster.Store
-	Host     *replication.Host
-	Peers    *peers.Directory
-	Replicas *replica.Manager
-	Tiering  *tiering.Service
-	Ledger   *diskspace.Ledger
-	Logger   *slog.Logger
-	Now      func() time.Time
+	Store     *cluster.Store
+	Host      *replication.Host
+	Peers     *peers.Directory
+	Replicas  *replica.Manager
+	Tiering   *tiering.Service
+	Ledger    *diskspace.Ledger
+	Scheduler *iosched.Scheduler
+	Logger    *slog.Logger
+	Now       func() time.Time
 	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.
 	CheckLogs func() error
 	// LostLog ends the node.

@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -42,8 +43,12 @@ type Disks struct {
 	Self      int32
 	Data, WAL *diskspace.Ledger // WAL is nil without --wal-dir
 
-	short atomic.Pointer[map[int32]health.Space] // the nodes whose space is not ample; nil if there are none
+	scheduler iosched.Scheduler
+	short     atomic.Pointer[map[int32]health.Space] // the nodes whose space is not ample; nil if there are none
 }
+
+// Scheduler returns the scheduler of the node's background work. The replication host runs it.
+func (d *Disks) Scheduler() *iosched.Scheduler { return &d.scheduler }
 
 func (d *Disks) of(node int32) health.Space {
 	if short := d.short.Load(); short != nil {

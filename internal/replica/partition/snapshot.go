@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/invariants"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -40,7 +41,12 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 func (s *snapshot) write(w io.Writer) (size int, err error) {
-	if err := seglog.SyncAll(s.goals); err != nil {
+	if sink, ok := w.(iosched.PatientSink); ok {
+		err = seglog.SyncSpread(s.goals, sink.Patience)
+	} else {
+		err = seglog.SyncAll(s.goals)
+	}
+	if err != nil {
 		return 0, fmt.Errorf("sync segments: %w", err)
 	}
 	b, err := json.Marshal(s.manifest)

@@ -205,16 +205,16 @@ type Upload struct {
 
 // NextUpload returns the oldest segment that is due for upload, or nil. It calls admit before it
 // reads one, and reports a corrupt one for repair.
-func (t Tier) NextUpload(admit func() error) (*Upload, error) {
-	return t.prepare(admit, func(l tierLayout, limit int64, _ *remote.Begin) (seglog.SegmentInfo, bool) {
+func (t Tier) NextUpload(ctx context.Context, admit func() error) (*Upload, error) {
+	return t.prepare(ctx, admit, func(l tierLayout, limit int64, _ *remote.Begin) (seglog.SegmentInfo, bool) {
 		return l.nextUpload(limit)
 	})
 }
 
 // UploadAgain is NextUpload for an uploaded offset and the rest of its segment. It returns nil unless
 // these records are local.
-func (t Tier) UploadAgain(offset int64, admit func() error) (*Upload, error) {
-	return t.prepare(admit, func(l tierLayout, _ int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
+func (t Tier) UploadAgain(ctx context.Context, offset int64, admit func() error) (*Upload, error) {
+	return t.prepare(ctx, admit, func(l tierLayout, _ int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
 		b.Base, b.Again = offset, true
 		return l.segmentWith(offset, l.tiers.End())
 	})
@@ -229,7 +229,7 @@ func (l tierLayout) segmentWith(offset, limit int64) (seglog.SegmentInfo, bool) 
 	return l.log.Segments[i], l.log.Segments[i].LastOffset < limit
 }
 
-func (t Tier) prepare(admit func() error, choose func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool)) (*Upload, error) {
+func (t Tier) prepare(ctx context.Context, admit func() error, choose func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool)) (*Upload, error) {
 	p := t.p
 	p.applyMu.Lock()
 	log, err := p.storedLocked()
@@ -257,7 +257,7 @@ func (t Tier) prepare(admit func() error, choose func(l tierLayout, limit int64,
 		u.Aborted, err = p.abortReader.between(log, aborts, max(u.Begin.Base, pin.State().Start), seg.LastOffset+1)
 	}
 	if err == nil {
-		u.Content, err = remote.Scan(file, seg.CRC, u.Begin.Base)
+		u.Content, err = remote.Scan(p.cfg.Segments.Writer.Scheduler().FollowReader(ctx, file), seg.CRC, u.Begin.Base)
 	}
 	if err != nil {
 		return nil, errors.Join(t.explain(pin, seg, err), pin.Close())

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -46,7 +47,7 @@ func (t Tier) Survivor() Survivor {
 	}
 	s.Log = log.State()
 	s.Upload = func(offset int64) (*Upload, error) {
-		return t.prepare(func() error { return nil }, func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
+		return t.prepare(context.Background(), func() error { return nil }, func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
 			b.Base = offset
 			return l.segmentWith(offset, limit)
 		})

@@ -109,7 +109,7 @@ func (j *job) replaceNext(ctx context.Context, r *repair) (err error) {
 		r.done = r.lost.Next
 		return nil
 	}
-	u, err := j.tier.UploadAgain(at, func() error { _, err := j.admit(ctx); return err })
+	u, err := j.tier.UploadAgain(ctx, at, func() error { _, err := j.admit(ctx); return err })
 	if err != nil {
 		return err
 	} else if u == nil {

@@ -25,7 +25,7 @@ func (j *job) upload(ctx context.Context) (found bool, err error) {
 		return true, j.repair(ctx, r)
 	}
 	var store string
-	u, err := j.tier.NextUpload(func() (err error) {
+	u, err := j.tier.NextUpload(ctx, func() (err error) {
 		store, err = j.admit(ctx)
 		return err
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -163,7 +164,9 @@ func (a *appender) nextChunk() error {
 	a.placeLocked()
 	pos, filled := a.seg.tailLocked(), l.filled
 	l.mu.Unlock()
+	began := time.Now()
 	c, err := l.w.tails.get(l, pos, filled, l.alive)
+	l.w.scheduler.Waited(began)
 	if err != nil {
 		return err
 	}

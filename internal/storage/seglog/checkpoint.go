@@ -12,7 +12,7 @@ import (
 )
 
 // The checkpoint file has the index of the active segment as far as it was synced, so that
-// Open reads only what came after. It is derived and never fsynced; see the package comment.
+// Open reads only what came after. It is derived and need not be durable; see the package comment.
 
 const (
 	checkpointName = "active.checkpoint"
@@ -92,8 +92,9 @@ func (l *Log) loadCheckpoint(of SegmentInfo) scanned {
 	return s
 }
 
-// saveCheckpoint extends the file to the active segment of a state that was synced.
-func (l *Log) saveCheckpoint(st State) {
+// saveCheckpoint extends the file to the active segment of a state that was synced. With flush it
+// leaves nothing to the kernel, which would write the checkpoints of many logs in one burst.
+func (l *Log) saveCheckpoint(st State, flush bool) {
 	if len(st.Segments) == 0 || st.Sealed {
 		return
 	}
@@ -115,7 +116,7 @@ func (l *Log) saveCheckpoint(st State) {
 		return
 	}
 	encoded := appendCheckpoint(nil, info, entries[c.entries:])
-	if err := l.writeCheckpoint(encoded, c.size); err != nil {
+	if err := l.writeCheckpoint(encoded, c.size, flush); err != nil {
 		l.logger.Debug("the checkpoint of the active segment is not written; the next start reads more", "dir", l.dir, "err", err)
 		l.checkpoint = checkpoint{}
 		return
@@ -123,7 +124,7 @@ func (l *Log) saveCheckpoint(st State) {
 	l.checkpoint = checkpoint{c.of, info.Bytes, len(entries), c.size + int64(len(encoded))}
 }
 
-func (l *Log) writeCheckpoint(encoded []byte, at int64) error {
+func (l *Log) writeCheckpoint(encoded []byte, at int64, flush bool) error {
 	f, err := l.fs.OpenWrite(l.checkpointPath())
 	if errors.Is(err, fs.ErrNotExist) && at == 0 {
 		f, err = l.fs.Create(l.checkpointPath())
@@ -133,6 +134,9 @@ func (l *Log) writeCheckpoint(encoded []byte, at int64) error {
 	}
 	if err = f.Truncate(at); err == nil {
 		_, err = f.WriteAt(encoded, at)
+	}
+	if err == nil && flush {
+		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
 }

@@ -81,6 +81,7 @@ type Log struct {
 
 	life     atomic.Int64          // see Rewind; changed under appendMu, syncMu and mu
 	lastTick atomic.Int64          // Writer.tick of the last Append
+	cost     atomic.Int64          // of the writes that the scheduler has not been told of
 	dead     atomic.Pointer[error] // why it accepts nothing more: closed or failed
 	failure  atomic.Pointer[error] // what failed, until OnFatal was told
 

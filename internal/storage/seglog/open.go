@@ -63,7 +63,7 @@ func Open(opts Options, st State) (*Log, error) {
 		}
 		l.segs = append(l.segs, s)
 	}
-	l.saveCheckpoint(st)
+	l.saveCheckpoint(st, false)
 	return l, nil
 }
 

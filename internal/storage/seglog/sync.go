@@ -95,6 +95,7 @@ func (g Goal) write(many bool) error {
 	l.w.syncing <- struct{}{}
 	_, err = l.flush(true, false)
 	<-l.w.syncing
+	l.cost.Store(0)
 	if err == nil && many {
 		err = l.rest()
 	}
@@ -111,7 +112,7 @@ func (l *Log) synced(st State, segs []*segment, upTo []int64) error {
 	if len(segs) > 0 {
 		l.late.Store(false)
 	}
-	l.saveCheckpoint(st)
+	l.saveCheckpoint(st, false)
 	return l.closeSynced(segs)
 }
 

@@ -75,6 +75,7 @@ type tails struct {
 	freed   sync.Cond
 	budget  int64
 	used    int64
+	pinned  int64      // bytes of the filling chunks
 	given   int64      // bytes of all chunks so far
 	begun   int64      // chunks of logs that had none
 	grown   int64      // chunks that were larger than their log's last one
@@ -171,7 +172,7 @@ func (t *tails) get(l *Log, pos int64, filled *chunk, stop func() error) (*chunk
 		t.mu.Unlock()
 		return nil, ErrClosed
 	}
-	t.used += size
+	t.used, t.pinned = t.used+size, t.pinned+size
 	c := &chunk{home: t.memory, log: l, off: pos &^ (pageSize - 1), size: size, since: t.given, start: pos, end: pos, first: -1}
 	t.given, c.limit = t.given+size, c.off+t.lengthLocked(size, filled)
 	c.refs.Store(1)
@@ -220,6 +221,7 @@ func (t *tails) retire(c *chunk) {
 
 func (t *tails) removeFillingLocked(c *chunk) {
 	t.filling.Remove(c.elem)
+	t.pinned -= c.size
 	if c.due {
 		c.due = false
 		t.due--
@@ -260,6 +262,13 @@ func (t *tails) close() {
 	t.freed.Broadcast()
 	t.mu.Unlock()
 	t.memory.close()
+}
+
+// short reports whether Appends will soon wait for memory, unless chunks are written.
+func (t *tails) short() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pinned > t.budget/8*7 || t.waiters.Load() > 0
 }
 
 // busy says that memory is about to be freed without more being asked for.

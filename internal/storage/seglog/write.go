@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -15,6 +16,8 @@ const (
 	writeTurns = 4
 	// directMin is the least that is worth a write around the page cache.
 	directMin = 64 << 10
+	// createOps is about how many writes a new file and its directories cost the volume.
+	createOps = 4
 )
 
 // writeJob is a run of bytes of one segment that are in memory only.
@@ -187,6 +190,10 @@ func (l *Log) finishSealed() error {
 // possible and pays. Every byte is written once.
 func (l *Log) write(j *writeJob) error {
 	s := j.seg
+	l.cost.Add(max(j.to-j.from, iosched.OpBytes))
+	if s.written == 0 {
+		l.cost.Add(createOps * iosched.OpBytes)
+	}
 	if s.file == nil {
 		if err := s.openFile(); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/lru"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -42,6 +43,8 @@ type WriterOptions struct {
 	Dir string
 	// Ledger is that of the volume. It may be nil.
 	Ledger *diskspace.Ledger
+	// Scheduler is that of the volume. It may be nil.
+	Scheduler *iosched.Scheduler
 	// Buffered keeps writes in the page cache instead of going around it.
 	Buffered bool
 }
@@ -91,6 +94,7 @@ type Writer struct {
 	writeFiles int64
 	logger     *slog.Logger
 	ledger     *diskspace.Ledger
+	scheduler  *iosched.Scheduler
 
 	mu       sync.Mutex
 	work     sync.Cond
@@ -109,7 +113,7 @@ type Writer struct {
 func NewWriter(opts WriterOptions) *Writer {
 	opts.setDefaults()
 	w := &Writer{buffered: opts.Buffered, writeFiles: int64(opts.WriteFiles), logger: opts.Logger, stop: make(chan struct{}), syncing: make(chan struct{}, 2*opts.Workers)}
-	w.ledger = opts.Ledger
+	w.ledger, w.scheduler = opts.Ledger, opts.Scheduler
 	w.openVolume(opts)
 	w.work.L = &w.mu
 	w.tails = newTails(opts.TailBytes, opts.ChunkBytes, w.relieve)
@@ -165,6 +169,9 @@ func (w *Writer) sync(fsys vfs.FS, r *syncRequest) error {
 
 // Ledger returns WriterOptions.Ledger.
 func (w *Writer) Ledger() *diskspace.Ledger { return w.ledger }
+
+// Scheduler returns WriterOptions.Scheduler.
+func (w *Writer) Scheduler() *iosched.Scheduler { return w.scheduler }
 
 // WriterStats are counters of a Writer.
 type WriterStats struct {
@@ -246,6 +253,9 @@ func (w *Writer) run() {
 		}
 		if more {
 			w.enqueue(l, false) // others first
+		}
+		if cost := l.cost.Swap(0); !w.tails.short() {
+			w.scheduler.Upkeep(cost)
 		}
 	}
 }

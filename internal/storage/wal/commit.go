@@ -276,6 +276,7 @@ func (c *committer) write(base int64) (end int64, err error) {
 		return 0, l.fail("fsync", err)
 	}
 	ended := time.Now()
+	l.opts.Scheduler.Waited(began)
 	l.commits.note(ended, ended.Sub(began))
 	c.limit.wrote(at-base, len(c.batch), ended.Sub(began))
 	l.metrics.fsyncSeconds.Observe(ended.Sub(started).Seconds())

@@ -71,24 +71,16 @@ func (p patientFile) Sync() error {
 func (p patientFile) Preallocate(size int64) error {
 	step := max(minBatch, size/64/pageSize*pageSize)
 	for end := int64(0); end < size; {
-		began := time.Now()
 		end = min(end+step, size)
 		if err := p.File.Preallocate(end); err != nil {
 			return err
 		}
 		if p.log.progressed(); end < size && p.log.unhurried() {
-			time.Sleep(min(fillRest*time.Since(began), maxFillRest))
+			p.log.opts.Scheduler.Upkeep(step)
 		}
 	}
 	return nil
 }
-
-// Filling a file at full speed holds up the log's own writes for all that time. So the disk gets a
-// rest of fillRest times as long as each step took, while there is no hurry.
-const (
-	fillRest    = 6
-	maxFillRest = 20 * time.Millisecond
-)
 
 // unhurried says whether the log is running, and has most of its current file left.
 func (l *Log) unhurried() bool {
@@ -98,7 +90,7 @@ func (l *Log) unhurried() bool {
 		return false
 	}
 	last := l.files[len(l.files)-1]
-	return last.end < last.size/3
+	return last.end < last.size/2
 }
 
 // Hasten has writes wait for room no longer. Whoever is about to close the log calls it

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -44,6 +45,8 @@ type Options struct {
 
 	// Spend, if not nil, runs the allocation of each file, or refuses it with an ENOSPC.
 	Spend func(bytes int64, write func() error) error
+	// Scheduler paces the preparation and erasure of files, and learns of stalls. It may be nil.
+	Scheduler *iosched.Scheduler
 	// OnPressure is called at each new file while the log takes more than half
 	// of SizeLimit, and by appends that wait for room: the owners of the groups
 	// with most live entries should take snapshots soon. It must not block.

@@ -15,11 +15,26 @@ const maxSlowDown = 200 * time.Millisecond
 // lastFileSlowDown is how many times as long it waits when one more file would exceed the limit.
 const lastFileSlowDown = 5
 
+// slowAbove is the size of the log above which appends wait.
+func (o *Options) slowAbove() int64 { return o.SizeLimit - o.headroom()*2/3 }
+
+// Slack returns how many bytes can be appended until the log is one file short of slowing appends down.
+func (l *Log) Slack() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	left := l.opts.slowAbove() - l.opts.reserveSize()
+	for _, f := range l.files {
+		left -= f.size
+	}
+	last := l.files[len(l.files)-1]
+	return max((left/l.opts.FileSize-2)*l.opts.FileSize+last.size-last.end, 0) // the prepared file counts too
+}
+
 // slowDownLocked has an append wait while the log is close to its limit, until a
 // file is released. Snapshots, asked for by OnPressure, are faster than writers
 // then. It gives up Log.mu meanwhile.
 func (l *Log) slowDownLocked(r *request) {
-	high := l.opts.SizeLimit - l.opts.headroom()*2/3
+	high := l.opts.slowAbove()
 	if l.usedLocked() <= high || l.closed || l.fatal != nil {
 		return
 	}
@@ -39,6 +54,7 @@ func (l *Log) slowDownLocked(r *request) {
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
+	defer l.opts.Scheduler.Waited(time.Now())
 	for l.usedLocked() > high && !l.closed && l.fatal == nil {
 		if l.freed == nil {
 			l.freed = make(chan struct{})

@@ -169,7 +169,6 @@ func (l *Log) wipe(f patientFile, from, to int64) (done bool, err error) {
 	}
 	zeros := make([]byte, min(wipeStep, to-from))
 	for ; from < to; from += wipeStep {
-		began := time.Now()
 		_, err := f.File.WriteVAt([][]byte{zeros[:min(wipeStep, to-from)]}, from)
 		if err != nil && !errors.Is(err, syscall.ENOSPC) {
 			return false, err
@@ -178,7 +177,7 @@ func (l *Log) wipe(f patientFile, from, to int64) (done bool, err error) {
 			return false, nil
 		}
 		if l.progressed(); l.unhurried() {
-			time.Sleep(min(fillRest*time.Since(began), maxFillRest))
+			l.opts.Scheduler.Upkeep(int64(len(zeros)))
 		}
 	}
 	err = f.Sync()

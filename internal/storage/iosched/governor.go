@@ -1,15 +1,15 @@
-package pace
+package iosched
 
 import (
 	"sync"
 	"time"
 )
 
-// Unlimited is the rate at which a Limiter never waits.
-const Unlimited = -1
+// unlimited is the rate at which nothing waits.
+const unlimited = -1
 
-// GovernorInterval is how often Governor.Adjust is to be called.
-const GovernorInterval = 250 * time.Millisecond
+// adjustInterval is how often governor.Adjust is to be called.
+const adjustInterval = 250 * time.Millisecond
 
 const (
 	// Latency has risen if it exceeds its baseline by half, plus latencySlack.
@@ -23,12 +23,12 @@ const (
 	idleAfter, disturbedFor = 2 * time.Second, 30 * time.Second
 )
 
-// A Latency collects the durations of one kind of foreground operation for a Governor.
+// A Latency collects the durations of one kind of foreground operation for a governor.
 type Latency struct {
 	mu           sync.Mutex
 	sum, squares float64
 
-	baseline time.Duration // belongs to the Governor; 0: not known yet
+	baseline time.Duration // belongs to the governor; 0: not known yet
 }
 
 // Observe records one operation. It is safe for concurrent use.
@@ -67,9 +67,9 @@ func (l *Latency) judge(mean time.Duration, atFloor bool) (risen bool) {
 	return risen
 }
 
-// A Governor finds the highest rate of background transfers at which foreground latency stays near what it
+// A governor finds the highest rate of background transfers at which foreground latency stays near what it
 // is at the Floor. It reads no clock, and has one caller at a time.
-type Governor struct {
+type governor struct {
 	Floor     int64 // bytes per second
 	Latencies []*Latency
 
@@ -78,8 +78,8 @@ type Governor struct {
 }
 
 // Adjust takes the bytes per second that were transferred since the last call, and returns the next rate:
-// at least Floor, or Unlimited while the foreground is idle.
-func (g *Governor) Adjust(now time.Time, used int64) int64 {
+// at least Floor, or unlimited while the foreground is idle.
+func (g *governor) Adjust(now time.Time, used int64) int64 {
 	observed, risen := false, false
 	for _, l := range g.Latencies {
 		if mean := l.take(); mean > 0 {
@@ -89,7 +89,7 @@ func (g *Governor) Adjust(now time.Time, used int64) int64 {
 	}
 	if !now.Before(g.busyUntil) {
 		g.rate = 0
-		return Unlimited
+		return unlimited
 	}
 	if g.rate == 0 {
 		g.rate = used
@@ -109,7 +109,7 @@ func (g *Governor) Adjust(now time.Time, used int64) int64 {
 	return g.rate
 }
 
-func (g *Governor) extendBusy(until time.Time) {
+func (g *governor) extendBusy(until time.Time) {
 	if until.After(g.busyUntil) {
 		g.busyUntil = until
 	}

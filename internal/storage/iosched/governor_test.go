@@ -1,4 +1,4 @@
-package pace
+package iosched
 
 import (
 	"testing"
@@ -9,32 +9,32 @@ const testFloor, diskRate = 50, 1000
 
 // governed is a simulated node whose transfers use all that they are allowed, up to demand.
 type governed struct {
-	Governor
+	governor
 	t               *testing.T
 	now             time.Time
 	allowed, demand int64
 }
 
 func newGoverned(t *testing.T) *governed {
-	return &governed{Governor: Governor{Floor: testFloor, Latencies: []*Latency{{}, {}}}, t: t, now: time.Unix(1e9, 0), allowed: Unlimited, demand: diskRate}
+	return &governed{governor: governor{Floor: testFloor, Latencies: []*Latency{{}, {}}}, t: t, now: time.Unix(1e9, 0), allowed: unlimited, demand: diskRate}
 }
 
 // run calls foreground in each interval, and checks the mean rate of the transfers.
 func (g *governed) run(d time.Duration, foreground func(used int64), least, most int64) {
 	g.t.Helper()
 	var sum int64
-	for range d / GovernorInterval {
+	for range d / adjustInterval {
 		used := g.demand
-		if g.allowed != Unlimited {
+		if g.allowed != unlimited {
 			used = min(used, g.allowed)
 		}
 		foreground(used)
-		g.now, sum = g.now.Add(GovernorInterval), sum+used
-		if g.allowed = g.Adjust(g.now, used); g.allowed != Unlimited && g.allowed < testFloor {
+		g.now, sum = g.now.Add(adjustInterval), sum+used
+		if g.allowed = g.Adjust(g.now, used); g.allowed != unlimited && g.allowed < testFloor {
 			g.t.Fatalf("the rate fell to %d", g.allowed)
 		}
 	}
-	if mean := sum / int64(d/GovernorInterval); mean < least || mean > most {
+	if mean := sum / int64(d/adjustInterval); mean < least || mean > most {
 		g.t.Errorf("the mean rate is %d, want %d to %d", mean, least, most)
 	}
 }
@@ -58,7 +58,7 @@ func TestGovernorSpeedsUpWhileLatencyHolds(t *testing.T) {
 	g.demand = 0
 	g.run(time.Minute, g.steady(time.Second), 0, 0)
 	g.demand = diskRate
-	g.run(GovernorInterval, g.steady(time.Second), testFloor, testFloor)
+	g.run(adjustInterval, g.steady(time.Second), testFloor, testFloor)
 
 	g.run(idleAfter, func(int64) {}, testFloor, 2*testFloor)
 	g.run(time.Second, func(int64) {}, diskRate, diskRate)

@@ -1,0 +1,159 @@
+// Package iosched paces the background work on a volume, so that the write-ahead log goes first. It needs no
+// knowledge of the volume's limits: work that follows the log runs at a multiple of the log's rate, and the
+// rest at the highest rate that leaves the latency of writes alone. ADR 68 has the argument.
+package iosched
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+const (
+	// OpBytes is the cost of one small operation. Rented volumes allow about one for every so many bytes.
+	OpBytes = 32 << 10
+	// MinBulkRate is what bulk work may always use together, in bytes per second.
+	MinBulkRate = 50 << 20
+
+	// Upkeep runs at upkeepFactor times the log's rate: once for segments, and twice to prepare the
+	// log's next file while half of the current one fills.
+	upkeepFactor  = 3
+	minUpkeepRate = 32 << 20
+	// maxUpkeepWait bounds how late upkeep notices that it has become urgent.
+	maxUpkeepWait = 100 * time.Millisecond
+	// burst is how much unused time a lane saves, so that small operations seldom sleep.
+	burst = 10 * time.Millisecond
+)
+
+// Log is the write-ahead log.
+type Log interface {
+	// Written counts its bytes so far.
+	Written() uint64
+	// Slack is how many more bytes it can take before it needs snapshots urgently.
+	Slack() int64
+}
+
+// A Scheduler is safe for concurrent use. It delays nothing if it is nil or does not Run, or while no
+// latencies are observed.
+type Scheduler struct {
+	// Commits and Appends are what producers wait for: on a leader, and on a voting follower.
+	Commits, Appends Latency
+
+	mu           sync.Mutex
+	log          Log
+	logRate      int64 // bytes per second; 0 while the foreground is idle
+	upkeep, bulk lane
+	credit       int64 // bytes that Follow may still pass in this interval
+	spreads      spreads
+	stalls       stalls
+}
+
+// A lane lets work pass at a rate, in the order of arrival.
+type lane struct {
+	rate int64 // bytes per second; 0 or less: no limit
+	used int64 // in this interval
+	free time.Time
+}
+
+// reserve returns when some bytes will have passed.
+func (l *lane) reserve(now time.Time, bytes int64) time.Time {
+	if l.used += bytes; l.rate <= 0 || bytes <= 0 {
+		return now
+	}
+	l.free = now.Add(max(l.free.Sub(now), -burst) + timeFor(bytes, l.rate))
+	return l.free
+}
+
+func timeFor(bytes, rate int64) time.Duration {
+	return time.Duration(min(float64(bytes)/float64(rate), 1e6) * float64(time.Second))
+}
+
+// Run adapts the rates until ctx ends. Without a log, only bulk work is paced.
+func (s *Scheduler) Run(ctx context.Context, log Log) {
+	written := func() uint64 { return 0 }
+	if log != nil {
+		written = log.Written
+	}
+	g := governor{Floor: MinBulkRate, Latencies: []*Latency{&s.Commits, &s.Appends}}
+	for last, before := time.Now(), written(); pace.Sleep(ctx, adjustInterval) == nil; {
+		now, total := time.Now(), written()
+		perSecond := func(bytes int64) int64 { return int64(float64(bytes) / now.Sub(last).Seconds()) }
+		s.mu.Lock()
+		s.log, s.credit = log, int64(total-before)
+		s.setRatesLocked(g.Adjust(now, perSecond(s.bulk.used)), perSecond(s.credit))
+		s.mu.Unlock()
+		last, before = now, total
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setRatesLocked(unlimited, 0)
+}
+
+func (s *Scheduler) setRatesLocked(bulk, logged int64) {
+	s.bulk.rate, s.bulk.used, s.upkeep.used = bulk, 0, 0
+	if bulk == unlimited || s.log == nil {
+		s.logRate, s.upkeep.rate = 0, unlimited
+		return
+	}
+	s.logRate = max((s.logRate+logged)/2, 1)
+	s.upkeep.rate = max(upkeepFactor*s.logRate, minUpkeepRate)
+}
+
+// Upkeep paces the writes without which the log cannot go on: segments, and the log's own files. Its
+// callers skip it when they run short of memory or room.
+func (s *Scheduler) Upkeep(bytes int64) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	now := time.Now()
+	wait := s.upkeep.reserve(now, bytes).Sub(now)
+	if wait > maxUpkeepWait {
+		wait, s.upkeep.free = maxUpkeepWait, now.Add(maxUpkeepWait)
+	}
+	s.mu.Unlock()
+	time.Sleep(wait)
+}
+
+// Bulk paces work without a deadline, such as scrubbing and repair. limit is the work's own setting, or nil.
+func (s *Scheduler) Bulk(ctx context.Context, limit *pace.Limiter, bytes int64) error {
+	return s.wait(ctx, limit, bytes, false)
+}
+
+// Follow is Bulk for work that grows with the load, such as compaction and uploads. To keep up, it may
+// also pass as many bytes as the log writes.
+func (s *Scheduler) Follow(ctx context.Context, limit *pace.Limiter, bytes int64) error {
+	return s.wait(ctx, limit, bytes, true)
+}
+
+func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, follows bool) error {
+	turn := time.Now()
+	if s != nil {
+		s.mu.Lock()
+		var exempt int64
+		if follows {
+			exempt = min(bytes, s.credit)
+		}
+		s.credit -= exempt
+		turn = s.bulk.reserve(turn, bytes-exempt)
+		s.mu.Unlock()
+	}
+	if limit != nil {
+		if err := limit.Wait(ctx, bytes); err != nil {
+			return err
+		}
+	}
+	if left := time.Until(turn); left > 0 {
+		return pace.Sleep(ctx, left)
+	}
+	return context.Cause(ctx)
+}
+
+// BulkRate returns the current limit on bulk work in bytes per second; 0 is no limit.
+func (s *Scheduler) BulkRate() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.bulk.rate, 0)
+}

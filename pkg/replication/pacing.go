@@ -1,0 +1,87 @@
+package replication
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/storage/iosched"
+)
+
+// MinAdaptiveMoveRate is the lowest limit on moves, in bytes per second, if Config.MoveRate is not set. They
+// share it with the host's other background work.
+const MinAdaptiveMoveRate = iosched.MinBulkRate
+
+// schedulerOf returns the scheduler that a node shares with its host, or else a new one.
+func schedulerOf(space Space) *iosched.Scheduler {
+	if shared, ok := space.(interface{ Scheduler() *iosched.Scheduler }); ok {
+		return shared.Scheduler()
+	}
+	return &iosched.Scheduler{}
+}
+
+func (h *Host) runScheduler() {
+	var log iosched.Log
+	if h.wal != nil {
+		log = h.wal
+	}
+	h.scheduler.Run(h.ctx, log)
+}
+
+// ObserveCommit reports how long a client's entry took from Propose to its result. Unless Config.MoveRate
+// is set, moves slow down when that time rises.
+func (g *Group) ObserveCommit(took time.Duration) { g.host.scheduler.Commits.Observe(took) }
+
+// observeAppend records how long entries took to become durable, if a producer may have waited for them.
+func (g *Group) observeAppend(logs []*raft.Log, began time.Time) {
+	if len(logs) == 0 || logs[0].Type != raft.LogCommand || len(logs[0].Data) == 0 || g.ahead.raft.Load() == nil {
+		return
+	}
+	if g.wasVoter.Load() || !g.isNew() {
+		g.wasVoter.Store(true)
+		g.host.scheduler.Appends.Observe(time.Since(began))
+	}
+}
+
+func newMoveThrottles(rate int64) moveThrottles {
+	return moveThrottles{out: &pace.Limiter{Rate: rate}, in: &pace.Limiter{Rate: rate}}
+}
+
+// awaitCharge paces the charged bytes of a transfer. With none, it does not queue behind other transfers.
+func (h *Host) awaitCharge(ctx context.Context, throttle *pace.Limiter, charged int64) error {
+	switch {
+	case charged == 0:
+		return context.Cause(ctx)
+	case throttle == h.throttle && throttle.Limit() > 0:
+		return h.scheduler.Follow(ctx, throttle, charged)
+	case throttle.IsSet(): // by the operator, or for a follower that would otherwise never catch up
+		return throttle.Wait(ctx, charged)
+	}
+	return h.scheduler.Bulk(ctx, nil, charged)
+}
+
+// limitOf returns the bytes per second that can pass a throttle now; 0 is no limit.
+func (h *Host) limitOf(throttle *pace.Limiter) int64 {
+	if throttle.IsSet() {
+		return throttle.Limit()
+	}
+	return h.scheduler.BulkRate()
+}
+
+// moveLimits is the metric of a host's limits on moves.
+type moveLimits struct{ *Host }
+
+var moveLimitDesc = prometheus.NewDesc("raftsman_catchup_move_limit_bytes_per_second",
+	"Current limit on what this node sends or receives to move or rebuild replicas; 0: no limit.", []string{"direction"}, nil)
+
+// Describe implements prometheus.Collector.
+func (m moveLimits) Describe(ch chan<- *prometheus.Desc) { ch <- moveLimitDesc }
+
+// Collect implements prometheus.Collector.
+func (m moveLimits) Collect(ch chan<- prometheus.Metric) {
+	ch <- prometheus.MustNewConstMetric(moveLimitDesc, prometheus.GaugeValue, float64(m.limitOf(m.moves.out)), "send")
+	ch <- prometheus.MustNewConstMetric(moveLimitDesc, prometheus.GaugeValue, float64(m.limitOf(m.moves.in)), "receive")
+}
