@@ -15,6 +15,9 @@ import (
 // share it with the host's other background work.
 const MinAdaptiveMoveRate = iosched.MinBulkRate
 
+// newFileCost stands for the directories, markers and syncs with which a move stages and adopts a file.
+const newFileCost = 32 * iosched.OpBytes
+
 // schedulerOf returns the scheduler that a node shares with its host, or else a new one.
 func schedulerOf(space Space) *iosched.Scheduler {
 	if shared, ok := space.(interface{ Scheduler() *iosched.Scheduler }); ok {

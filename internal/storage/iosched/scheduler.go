@@ -157,3 +157,13 @@ func (s *Scheduler) BulkRate() int64 {
 	defer s.mu.Unlock()
 	return max(s.bulk.rate, 0)
 }
+
+// Light reports whether producers are writing, but so little that upkeep has operations to spare.
+func (s *Scheduler) Light() bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.upkeep.rate == minUpkeepRate
+}

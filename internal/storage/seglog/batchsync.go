@@ -18,10 +18,11 @@ const (
 )
 
 // syncBatch has many logs synced at once: what it costs does not grow with
-// their number. Nobody but a snapshot in the background waits for it.
+// their number. Only background work waits for it.
 type syncBatch struct {
 	fs     vfs.FS
 	volume vfs.Volume
+	failed error // the kernel reports it only once, although it may concern any log; belongs to run
 
 	mu      sync.Mutex
 	waiting []*syncRequest
@@ -104,17 +105,16 @@ func (b *syncBatch) syncAll(batch []*syncRequest) []error {
 		loose = loose || r.loose
 		calls += len(r.files) + len(r.dirs)
 	}
-	var whole error
 	together := loose || calls > fewSyncs
-	if together {
-		whole = b.volume.Sync()
+	if together && b.failed == nil {
+		b.failed = b.volume.Sync()
 	}
 	for i, r := range batch {
 		switch {
 		case !r.loose && (!together || !b.holds(r)):
 			errs[i] = r.syncEach(b.fs)
 		default:
-			errs[i] = whole
+			errs[i] = b.failed
 		}
 	}
 	return errs

@@ -55,3 +55,18 @@ func (g Goal) syncOpenFiles() error {
 	l.saveCheckpoint(g.State, true)
 	return l.synced(g.State, segs, upTo)
 }
+
+// cachedPerFlush is how many new logs and full chunks may be in the page cache only.
+const cachedPerFlush = 64
+
+// flushCached syncs the volume in small steps while snapshots are rare. The kernel would otherwise write
+// thousands of files and directories in one burst. A failure ends l.
+func (w *Writer) flushCached(l *Log) error {
+	if n := w.cached.Load(); w.batch == nil || n < cachedPerFlush || !w.cached.CompareAndSwap(n, 0) || !w.scheduler.Light() {
+		return nil
+	}
+	if err := w.sync(l.fs, &syncRequest{loose: true}); err != nil {
+		return l.failSync(fmt.Errorf("sync the volume of %s: %w", l.dir, err))
+	}
+	return nil
+}

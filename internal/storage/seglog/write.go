@@ -17,7 +17,7 @@ const (
 	// directMin is the least that is worth a write around the page cache.
 	directMin = 64 << 10
 	// createOps is about how many writes a new file and its directories cost the volume.
-	createOps = 4
+	createOps = 2
 )
 
 // writeJob is a run of bytes of one segment that are in memory only.
@@ -77,6 +77,9 @@ func (l *Log) flushLocked(all, detach bool) (more bool, err error) {
 		}
 		if err := l.w.ledger.Spend(l.job.to-l.job.from, func() error { return l.write(&l.job) }); err != nil {
 			return false, err
+		}
+		if !all && l.job.from > 0 && l.job.to-l.job.from < directMin {
+			l.w.cached.Add(1)
 		}
 		l.mu.Lock()
 		l.wroteLocked()
@@ -254,6 +257,7 @@ func (s *segment) openFile() error {
 		if err := s.log.fs.MkdirAll(s.log.dir); err != nil {
 			return err
 		}
+		s.log.w.cached.Add(1)
 	}
 	f, err := open(s.name)
 	if err != nil {

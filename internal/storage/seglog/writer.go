@@ -90,6 +90,7 @@ type Writer struct {
 	written  atomic.Int64 // bytes handed to files
 	full     atomic.Bool  // the last write found no space
 	writing  atomic.Int64 // segments open for writing
+	cached   atomic.Int64 // new logs and small full chunks since the last flushCached
 	// writeFiles is WriterOptions.WriteFiles.
 	writeFiles int64
 	logger     *slog.Logger
@@ -245,6 +246,9 @@ func (w *Writer) run() {
 		}
 		if err == nil && !more {
 			err = l.rest()
+		}
+		if err == nil {
+			err = w.flushCached(l)
 		}
 		if err != nil {
 			l.tell()
