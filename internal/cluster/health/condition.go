@@ -27,6 +27,8 @@ type Condition struct {
 	// than the disk takes.
 	WriteMS   int64 `json:"write_ms,omitempty"`
 	BacklogMS int64 `json:"backlog_ms,omitempty"`
+	// StalledPercent is the share of the last seconds in which records waited unusually long for a volume.
+	StalledPercent int `json:"stalled_percent,omitempty"`
 	// Blocked are some of its replicas that take no records, and MoreBlocked counts the rest.
 	Blocked     []Blocked `json:"blocked,omitempty"`
 	MoreBlocked int       `json:"more_blocked,omitempty"`
@@ -207,7 +209,30 @@ func overloaded(in *Input) (found []Finding) {
 			n := in.node(id)
 			return c.WriteMS, c.WriteMS >= slowWriteMS && c.BacklogMS < saturatedMS && (n == nil || n.SlowDiskMS == 0)
 		})
-	return found
+	return append(found, limitedVolumes(in, found)...)
+}
+
+// limitedPercent is the Condition.StalledPercent from which a volume is what limits a node.
+const limitedPercent = 50
+
+// limitedVolumes finds the nodes that mostly wait for a volume, unless a graver finding explains that.
+func limitedVolumes(in *Input, graver []Finding) []Finding {
+	var nodes []int32
+	worst := 0
+	for _, id := range slices.Sorted(maps.Keys(in.Conditions)) {
+		explained := slices.ContainsFunc(graver, func(f Finding) bool { return slices.Contains(f.Nodes, id) })
+		if n, percent := in.node(id), in.Conditions[id].StalledPercent; percent >= limitedPercent && !explained && (n == nil || n.SlowDiskMS == 0) {
+			nodes, worst = append(nodes, id), max(worst, percent)
+		}
+	}
+	if nodes == nil {
+		return nil
+	}
+	return []Finding{{
+		Kind: "volume-limited", Severity: Info, Nodes: nodes,
+		What: fmt.Sprintf("on %s the volume is the limit: records wait for slow writes up to %d%% of the time", named(nodes), worst),
+		Do:   "compare its writes and bytes per second (iostat -x 1) with its limits; raise those, add a volume with --wal-dir, or add nodes",
+	}}
 }
 
 // unreported finds nodes whose status does not reach etcd.

@@ -122,10 +122,11 @@ func (m *Monitor) hearReport(from int32, msg []byte) ([]byte, error) {
 }
 
 // measureCondition is called once a second. write is what a durable write takes.
-func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Condition {
+func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPercent int) health.Condition {
 	m.followOutages(now)
 	own := health.Condition{
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
+		StalledPercent: stalledPercent,
 	}
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(m.Clock.SystemNow())
 	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()

@@ -195,6 +195,7 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		judge   = slowJudge{recovery: m.SlowDiskRecovery}
 		written []uint64 // since the start, at each of the last checks
 		own     diskReport
+		stalls  stallHistory
 	)
 	for {
 		select {
@@ -225,7 +226,7 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		if lat.Commits < 2 {
 			write = 0
 		}
-		own.Condition = m.measureCondition(now, write)
+		own.Condition = m.measureCondition(now, write, stalls.percent(now, m.Disks.Scheduler().Stalled()))
 		m.measureLags(now)
 		m.sendReport(own)
 	}
