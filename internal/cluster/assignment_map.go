@@ -6,7 +6,8 @@ import "iter"
 type AssignmentMap struct {
 	byPartition *trie[TopicPartition, Assignment]
 	byShard     *trie[int32, *trie[TopicPartition, Assignment]]
-	replicas    *trie[int32, int] // by node
+	replicas    *trie[int32, int]  // by node
+	perTopic    *trie[string, int] // assignments by topic id
 }
 
 // AssignmentMapOf converts a Go map.
@@ -37,6 +38,9 @@ func (m AssignmentMap) InShard(shard int32) iter.Seq2[TopicPartition, Assignment
 // ReplicasOn counts the assigned replicas of partitions on a node.
 func (m AssignmentMap) ReplicasOn(node int32) int { return m.replicas.get(node) }
 
+// HasTopic reports whether any assignment has a topic id.
+func (m AssignmentMap) HasTopic(id string) bool { return m.perTopic.get(id) > 0 }
+
 // ChangedSince is TopicMap.ChangedSince for assignments.
 func (m AssignmentMap) ChangedSince(old AssignmentMap) iter.Seq[TopicPartition] {
 	return m.byPartition.changedSince(old.byPartition)
@@ -47,7 +51,7 @@ func (m *AssignmentMap) Set(tp TopicPartition, a Assignment) {
 	m.Delete(tp)
 	s := slotOf(tp, a)
 	m.byPartition, m.byShard = m.byPartition.with(s), m.byShard.with(slotOf(a.Shard, m.byShard.get(a.Shard).with(s)))
-	m.count(a.Replicas, +1)
+	m.count(a, +1)
 }
 
 // Delete removes an assignment if it exists.
@@ -55,12 +59,14 @@ func (m *AssignmentMap) Delete(tp TopicPartition) {
 	if a, ok := m.Lookup(tp); ok {
 		rest := m.byShard.get(a.Shard).without(tp)
 		m.byPartition, m.byShard = m.byPartition.without(tp), m.byShard.withIf(rest != nil, a.Shard, rest)
-		m.count(a.Replicas, -1)
+		m.count(a, -1)
 	}
 }
 
-func (m *AssignmentMap) count(replicas []Replica, sign int) {
-	for _, r := range replicas {
+func (m *AssignmentMap) count(a Assignment, sign int) {
+	all := m.perTopic.get(a.TopicID) + sign
+	m.perTopic = m.perTopic.withIf(all > 0, a.TopicID, all)
+	for _, r := range a.Replicas {
 		n := m.replicas.get(r.Node) + sign
 		m.replicas = m.replicas.withIf(n > 0, r.Node, n)
 	}

@@ -26,18 +26,11 @@ type Capacity struct {
 
 // Capacity counts what is assigned. Nodes that are down limit it only if met has their last known registrations.
 func (v *View) Capacity(met ...Node) *Capacity {
-	held := make(map[int32]int)
-	for _, a := range v.Assignments.All() {
-		if _, deleted := v.Deleted[a.TopicID]; !deleted {
-			for _, r := range a.Replicas {
-				held[r.Node]++
-			}
-		}
-	}
+	leaving := v.deletedReplicas()
 	c := &Capacity{limit: math.MaxInt}
 	add := func(to *[]int, id int32, limit, times int) {
 		if v.Wishes[id].State != WishDecommissioned {
-			*to, c.limit = append(*to, max(Vacancies(times*limit, held[id]), 0)), min(c.limit, Vacancies(limit, 0))
+			*to, c.limit = append(*to, max(Vacancies(times*limit, v.Assignments.ReplicasOn(id)-leaving[id]), 0)), min(c.limit, Vacancies(limit, 0))
 		}
 	}
 	for id, n := range v.Nodes {
@@ -79,4 +72,30 @@ func (c *Capacity) TakeUnplaced(v *View) *Capacity {
 		}
 	}
 	return c
+}
+
+// AssignsDeleted reports whether a deleted topic still has assignments.
+func (v *View) AssignsDeleted() bool {
+	for id := range v.Deleted {
+		if v.Assignments.HasTopic(id) {
+			return true
+		}
+	}
+	return false
+}
+
+// deletedReplicas counts the assigned replicas of deleted topics, by node.
+func (v *View) deletedReplicas() map[int32]int {
+	if !v.AssignsDeleted() {
+		return nil
+	}
+	count := make(map[int32]int)
+	for _, a := range v.Assignments.All() {
+		if _, deleted := v.Deleted[a.TopicID]; deleted {
+			for _, r := range a.Replicas {
+				count[r.Node]++
+			}
+		}
+	}
+	return count
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -98,12 +99,11 @@ func (d *draft) joinPages() {
 			continue
 		}
 		s := NodeStatus{Node: node, Shards: head.Shards, Stateless: head.Stateless, Assignments: head.Assignments}
-		whole := func(string) func(int32) *NodeStatus { return func(int32) *NodeStatus { return &s } }
+		s.Leads = joinField(d, node, func(p NodeStatus) map[string]map[int32]uint64 { return p.Leads })
+		s.Lagging = joinField(d, node, func(p NodeStatus) map[string]map[int32][]int32 { return p.Lagging })
+		s.Bytes = joinField(d, node, func(p NodeStatus) map[string]map[int32]int64 { return p.Bytes })
 		for i := range int32(statusPages) {
 			p := d.next.pages[pageKey{node, 1 + i}]
-			spread(p.Leads, whole, func(p *NodeStatus) *map[string]map[int32]uint64 { return &p.Leads })
-			spread(p.Lagging, whole, func(p *NodeStatus) *map[string]map[int32][]int32 { return &p.Lagging })
-			spread(p.Bytes, whole, func(p *NodeStatus) *map[string]map[int32]int64 { return &p.Bytes })
 			for topic, list := range p.Moving {
 				s.Moving = appendTo(s.Moving, topic, list...)
 			}
@@ -116,6 +116,39 @@ func (d *draft) joinPages() {
 		slices.Sort(s.RolledBack)
 		writable(d, &d.next.Status)[node] = s
 	}
+}
+
+// joinField joins one field of a node's pages. Topics that no page has changed share the last view's maps.
+func joinField[V any](d *draft, node int32, field func(NodeStatus) map[string]map[int32]V) map[string]map[int32]V {
+	kept := make(map[string]map[int32]V)
+	if _, paged := d.old.pages[pageKey{node, 0}]; paged {
+		maps.Copy(kept, field(d.old.Status[node]))
+	}
+	for i := range int32(statusPages) {
+		before, now := field(d.old.pages[pageKey{node, 1 + i}]), field(d.next.pages[pageKey{node, 1 + i}])
+		for _, page := range [...]map[string]map[int32]V{before, now} {
+			for topic := range page {
+				if !reflect.DeepEqual(before[topic], now[topic]) {
+					delete(kept, topic)
+				}
+			}
+		}
+	}
+	joined := maps.Clone(kept)
+	for i := range int32(statusPages) {
+		for topic, values := range field(d.next.pages[pageKey{node, 1 + i}]) {
+			if kept[topic] == nil && len(values) > 0 {
+				if joined[topic] == nil {
+					joined[topic] = make(map[int32]V)
+				}
+				maps.Copy(joined[topic], values)
+			}
+		}
+	}
+	if len(joined) == 0 {
+		return nil
+	}
+	return joined
 }
 
 // StatusWriter writes one node's status under one lease. It is for one goroutine.

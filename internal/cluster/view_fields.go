@@ -1,5 +1,10 @@
 package cluster
 
+import (
+	"slices"
+	"unique"
+)
+
 // viewField applies the changes of one kind of key to a draft. If put returns an error, the value
 // is invalid and the view keeps the last valid one.
 type viewField struct {
@@ -119,11 +124,24 @@ func loadNode(n *Node, k parsedKey, it item) error {
 	return n.check(k.id)
 }
 
+// deduplicate lets an assignment share its strings and replicas with others. A pass over all partitions, by the
+// controller or the garbage collector, then touches far less memory.
+func (d *draft) deduplicate(tp TopicPartition, a Assignment) (TopicPartition, Assignment) {
+	tp.Topic, a.TopicID = unique.Make(tp.Topic).Value(), unique.Make(a.TopicID).Value()
+	for _, other := range d.next.Assignments.InShard(a.Shard) {
+		if slices.Equal(other.Replicas, a.Replicas) {
+			a.Replicas = slices.Clip(other.Replicas)
+		}
+		break
+	}
+	return tp, a
+}
+
 // putAssignment follows the rules of mapField.
 func putAssignment(d *draft, k parsedKey, it item) error {
 	a, err := decode(it.value, (*Assignment).check)
 	if a.ModRevision = it.modRevision; err == nil {
-		d.next.Assignments.Set(k.tp, a)
+		d.next.Assignments.Set(d.deduplicate(k.tp, a))
 	} else if last, known := d.old.Assignments.Lookup(k.tp); known {
 		d.next.Assignments.Set(k.tp, last)
 	}

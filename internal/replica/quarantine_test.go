@@ -238,7 +238,7 @@ func TestRecoveryOfBeforeARestore(t *testing.T) {
 	put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t"}), a)
 	testwait.True(t, "the assignment", func() bool { return store.View().Topics.Len()+store.View().Assignments.Len() == 2 })
 	for told, want := range map[[2]int64]bool{{1, 9}: false, {2, 3}: false, {2, 4}: true, {3, 1}: true} {
-		n := &Reporter{ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
+		n := &Reporter{ReporterOptions: ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
 			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, abandoned: make(map[uint64]uint64)}}}
 		msg, err := json.Marshal(recoveredMessage{[]recoveredRecord{{RaftGroupRef: loneGroup.Ref(), Epoch: told[0], Generation: told[1], GivenUp: []uint64{71}, Into: 105}}})
 		if err == nil {

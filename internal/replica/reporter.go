@@ -31,11 +31,14 @@ type ReporterOptions struct {
 }
 
 // Reporter tells peers and etcd about a node's replicas, and takes in what peers tell.
-type Reporter struct{ ReporterOptions }
+type Reporter struct {
+	ReporterOptions
+	topics topicStatuses
+}
 
 // NewReporter handles the peers' messages. It is called before the host starts.
 func NewReporter(opts ReporterOptions) *Reporter {
-	rep := &Reporter{opts}
+	rep := &Reporter{ReporterOptions: opts}
 	net := opts.Host.Net()
 	net.Handle(peers.KindHolds, rep.handleHolds)
 	net.Handle(peers.KindRecovered, rep.handleRecovered)
@@ -178,87 +181,4 @@ func (rep *Reporter) refreshInSync() {
 		slices.Sort(nodes)
 		rep.Leaders.SetInSync(o.RaftGroup, o.ID, s.Term, nodes)
 	}
-}
-
-func lagging(p cluster.Placement, l peers.Leader) (nodes []int32) {
-	for _, r := range p.Replicas {
-		if !slices.Contains(l.InSync, r.Node) {
-			nodes = append(nodes, r.Node)
-		}
-	}
-	return nodes
-}
-
-// shardStatuses returns the status of the shards that this node leads, and the newest revision of
-// their keys.
-func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.ShardStatus, newest int64) {
-	for number, l := range rep.Leaders.LedShards() {
-		g, ok := v.Shards[number]
-		if !ok {
-			continue
-		}
-		s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(g.Placement, l)}
-		if o, here := rep.Replicas.Find(g.ID); here {
-			shard := o.Machine.(*partition.Shard)
-			s.Partitions, s.Moving = len(shard.Partitions()), g.Compare(o.Reached()) > 0
-			s.ManifestBytes, s.Hot, s.Busy = shard.ManifestBytes()>>20<<20, shard.Hot(), shard.Busy()
-		}
-		if all == nil {
-			all = make(map[int32]cluster.ShardStatus)
-		}
-		all[number], newest = s, max(newest, g.ModRevision)
-	}
-	return all, newest
-}
-
-// Status returns the node's status for etcd, compared with the placements in a view. newest is the
-// highest revision among the keys of what the node leads.
-func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
-	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
-	s.Shards, newest = rep.shardStatuses(v)
-	names := make(map[string]string, v.Topics.Len())
-	for name, t := range v.Topics.All() {
-		names[t.ID] = name
-	}
-	for id, l := range rep.Leaders.Led() {
-		topic, ok := names[id.TopicID]
-		if !ok {
-			continue
-		}
-		put(&s.Leads, topic, id.Index, l.Term)
-		p, here := rep.Replicas.Get(id)
-		if here {
-			put(&s.Bytes, topic, id.Index, cluster.Round(p.Size()))
-		}
-		a, ok := v.Assignments.Lookup(cluster.TopicPartition{Topic: topic, Partition: id.Index})
-		if !ok || a.TopicID != id.TopicID {
-			continue
-		}
-		newest = max(newest, a.ModRevision)
-		// A replica can lead before it is registered. It counts as moving until then.
-		if !here || a.Compare(p.Machine().Reached()) > 0 {
-			if s.Moving == nil {
-				s.Moving = make(map[string][]int32)
-			}
-			s.Moving[topic] = append(s.Moving[topic], id.Index)
-		}
-		if nodes := lagging(a.Placement, l); len(nodes) > 0 {
-			put(&s.Lagging, topic, id.Index, nodes)
-		}
-	}
-	s.Freed, s.Stateless = rep.Replicas.removedButAssigned(v), rep.Replicas.statelessStatus(v)
-	for _, partitions := range s.Moving {
-		slices.Sort(partitions)
-	}
-	return s, newest
-}
-
-func put[V any](m *map[string]map[int32]V, topic string, partition int32, v V) {
-	if *m == nil {
-		*m = make(map[string]map[int32]V)
-	}
-	if (*m)[topic] == nil {
-		(*m)[topic] = make(map[int32]V)
-	}
-	(*m)[topic][partition] = v
 }

@@ -24,7 +24,7 @@ func TestStatusWhileOpened(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	n := &Reporter{ReporterOptions{Self: 1, Replicas: l.r}}
+	n := &Reporter{ReporterOptions: ReporterOptions{Self: 1, Replicas: l.r}}
 	n.Leaders = peers.NewLeaders(1, func() []int32 { return nil }, func(int32, byte, []byte) {}, func([]peers.PartitionID) {}, l.r.log)
 	n.Leaders.Set(lonePartition, 71, 1, true)
 	moving := func() bool {

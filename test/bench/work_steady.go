@@ -25,13 +25,19 @@ func steadyLatency(ctx context.Context, e *env) (figures, error) {
 	return e.finished(ctx, l)
 }
 
-// firstWrites has no warm-up, so the creation of the partitions' files counts.
+// clientStart is how long the clients get to connect, and to load the metadata of thousands of partitions.
+const clientStart = 3 * time.Second
+
+// firstWrites has no warm-up but clientStart, so the creation of the partitions' files counts.
 func firstWrites(ctx context.Context, e *env) (figures, error) {
 	l, err := startSteady(ctx, e, loading{clients: 4, linger: linger, rate: 5000})
 	if err != nil {
 		return nil, err
 	}
 	defer l.close()
+	if err := pass(ctx, clientStart); err != nil {
+		return nil, err
+	}
 	f, err := e.count(ctx, l, func() error { return pass(ctx, e.cfg.round) })
 	return f, errors.Join(err, l.finish(ctx))
 }

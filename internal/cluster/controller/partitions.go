@@ -20,6 +20,9 @@ type partition struct {
 }
 
 func (w *world) isDeleted(p *partition) bool {
+	if !w.assignsDeleted {
+		return false
+	}
 	_, deleted := w.view.Deleted[p.TopicID]
 	return deleted
 }

@@ -27,9 +27,9 @@ func place(w *world) {
 				continue
 			}
 		}
-		for index := range topic.Partitions {
-			tp := cluster.TopicPartition{Topic: name, Partition: index}
-			if a := w.find(tp); len(a.Replicas) > 0 {
+		for _, a := range w.topics[name][:topic.Partitions] {
+			tp, index := a.tp, a.tp.Partition
+			if len(a.Replicas) > 0 {
 				if a.TopicID == topic.ID {
 					continue
 				}

@@ -194,15 +194,12 @@ func Forget(view *cluster.View, now time.Time) (changes []Change) {
 		return nil
 	}
 	used := map[string]bool{}
-	for _, a := range view.Assignments.All() {
-		used[a.TopicID] = true
-	}
 	for _, g := range view.Shards {
 		used[g.ID.Ref().TombstoneID] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(view.Deleted)) {
 		t := view.Deleted[id]
-		if !used[id] && now.Sub(t.Deleted) > TombstoneLife {
+		if !used[id] && !view.Assignments.HasTopic(id) && now.Sub(t.Deleted) > TombstoneLife {
 			changes = append(changes, Change{Kind: cluster.Forget, TopicID: id, Revision: t.ModRevision,
 				Reason: t.Subject(id) + " was deleted long ago"})
 		}

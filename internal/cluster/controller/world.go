@@ -71,6 +71,8 @@ type world struct {
 	candidates []*node // those whose disks are known, also if they are down and not in order
 	racks      int
 
+	assignsDeleted bool // saves isDeleted a lookup for each partition
+
 	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
 	solos      map[string][]*raftGroup // partitions' own raft groups by topic, sorted by index
 	shards     []*raftGroup            // sorted by number
@@ -94,7 +96,7 @@ func newWorld(view *cluster.View, facts Facts) *world {
 	facts.Moves = facts.moveLimit(len(view.Nodes))
 	w := &world{
 		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
-		topics: map[string][]*partition{}, solos: map[string][]*raftGroup{}, budget: facts.Moves,
+		topics: map[string][]*partition{}, solos: map[string][]*raftGroup{}, budget: facts.Moves, assignsDeleted: view.AssignsDeleted(),
 	}
 	w.findPartitions()
 	w.findGroups()

@@ -24,10 +24,12 @@ type Leaders struct {
 
 	mu                 sync.Mutex
 	known              map[subject]Leader
-	partitions, shards map[subject]Leader // led by this node
-	news               []leaderRecord     // for all peers
-	behind             []int32            // peers that are to be told everything
-	telling            bool               // tell runs
+	partitions, shards map[subject]Leader     // led by this node
+	topics             map[string]*topicIndex // of known, by topic id
+	version            uint64                 // counts the changes of what this node leads
+	news               []leaderRecord         // for all peers
+	behind             []int32                // peers that are to be told everything
+	telling            bool                   // tell runs
 	closed             bool
 	wg                 sync.WaitGroup
 
@@ -83,7 +85,7 @@ const (
 )
 
 func NewLeaders(self int32, peers func() []int32, send func(int32, byte, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
-	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log,
+	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log, topics: make(map[string]*topicIndex),
 		digests: make(map[int32]uint64), unconfirmed: make(map[int32]map[subject]struct{}),
 		known: make(map[subject]Leader), partitions: make(map[subject]Leader), shards: make(map[subject]Leader)}
 }
@@ -107,22 +109,13 @@ func (l *Leaders) Count() int {
 	return len(l.partitions)
 }
 
-// Led returns the partitions that this node leads.
-func (l *Leaders) Led() map[PartitionID]Leader {
-	return copyLed(l, l.partitions, func(s subject) PartitionID { return PartitionID(s) })
-}
-
 // LedShards returns the shards that this node leads, by number.
 func (l *Leaders) LedShards() map[int32]Leader {
-	return copyLed(l, l.shards, func(s subject) int32 { return s.Index })
-}
-
-func copyLed[K comparable](l *Leaders, led map[subject]Leader, key func(subject) K) map[K]Leader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := make(map[K]Leader, len(led))
-	for s, leader := range led {
-		all[key(s)] = leader
+	all := make(map[int32]Leader, len(l.shards))
+	for s, leader := range l.shards {
+		all[s.Index] = leader
 	}
 	return all
 }
@@ -154,9 +147,11 @@ func (l *Leaders) set(led map[subject]Leader, s subject, replica, term uint64, l
 			slices.Sort(inSync)
 		}
 		led[s] = Leader{l.self, term, inSync, replica}
+		l.touchLocked(s)
 		l.mergeAndUnlock(l.self, led[s].record(s))
 	case was && before.replica == replica:
 		delete(led, s)
+		l.touchLocked(s)
 		l.mergeAndUnlock(l.self, leaderRecord{subject: s, Term: before.Term})
 	default:
 		l.mu.Unlock()
@@ -174,7 +169,10 @@ func (l *Leaders) SetInSync(id cluster.RaftGroupID, replica, term uint64, inSync
 		}
 		led[s] = Leader{l.self, term, inSync, replica}
 		records = append(records, led[s].record(s))
-		return !slices.Equal(before.InSync, inSync)
+		if changed = !slices.Equal(before.InSync, inSync); changed {
+			l.touchLocked(s)
+		}
+		return changed
 	}
 	l.mu.Lock()
 	update(l.partitions, subjectOf(id))
@@ -328,35 +326,4 @@ func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {
 	}
 	l.storeLocked(id, Leader{Node: from, Term: rec.Term, InSync: rec.InSync})
 	return true
-}
-
-// Forget drops the leaders of deleted topics and shards. exists is a result of Survivors.
-func (l *Leaders) Forget(exists func(PartitionID) bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for s := range l.known {
-		if !exists(PartitionID(s)) {
-			l.dropLocked(s)
-		}
-	}
-	for _, m := range []map[subject]Leader{l.partitions, l.shards} {
-		maps.DeleteFunc(m, func(s subject, _ Leader) bool { return !exists(PartitionID(s)) })
-	}
-}
-
-// Survivors says of a partition whether its topic was not deleted between two views. last may be nil.
-func Survivors(last, v *cluster.View) func(PartitionID) bool {
-	gone := make(map[string]bool)
-	for id := range v.Deleted {
-		gone[id] = true
-	}
-	if last != nil {
-		for _, t := range last.Topics.All() {
-			gone[t.ID] = true
-		}
-	}
-	for _, t := range v.Topics.All() {
-		delete(gone, t.ID)
-	}
-	return func(id PartitionID) bool { return !gone[id.TopicID] }
 }

@@ -34,6 +34,10 @@ func (k Leader) hash(s subject) uint64 {
 
 // storeLocked and dropLocked make all changes to known, so that digests and unconfirmed follow it.
 func (l *Leaders) storeLocked(s subject, k Leader) {
+	if _, known := l.known[s]; !known {
+		t := l.topicLocked(s.TopicID)
+		t.indexes = append(t.indexes, s.Index)
+	}
 	l.dropLocked(s)
 	l.known[s] = k
 	l.digests[k.Node] += k.hash(s)

@@ -77,7 +77,7 @@ func TestDigestRepairsLostMessages(t *testing.T) {
 			id := PartitionID{"t", rnd.Int32N(partitions)}
 			switch step := rnd.IntN(10); step {
 			case 0:
-				p.peer.Forget(func(other PartitionID) bool { return other != id })
+				p.peer.Forget(func(other PartitionID) bool { return other.TopicID != id.TopicID })
 			case 1, 2:
 				p.digest()
 			case 3, 4:

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -168,4 +169,18 @@ func TestShardLeaders(t *testing.T) {
 	if _, known := l.OfRaftGroup(shard); known || len(l.LedShards()) > 0 {
 		t.Error("a deleted shard still has a leader")
 	}
+}
+
+// Led returns the partitions that this node leads.
+func (l *Leaders) Led() map[PartitionID]Leader {
+	l.mu.Lock()
+	topics := slices.Collect(maps.Keys(l.topics))
+	l.mu.Unlock()
+	all := make(map[PartitionID]Leader)
+	for _, id := range topics {
+		for index, leader := range l.LedOf(id) {
+			all[PartitionID{id, index}] = leader
+		}
+	}
+	return all
 }

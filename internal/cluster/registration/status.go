@@ -69,7 +69,7 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 		wait, what = statusPause, registration
 	case self.Replicas != p.self.Replicas, self.Security != p.self.Security, self.EtcdMember != p.self.EtcdMember, self.StoreError != p.self.StoreError, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
 		wait, what = LagPause, registration
-	case resized(old.Bytes, s.Bytes):
+	case !same(s.Bytes, old.Bytes) && resized(old.Bytes, s.Bytes):
 		wait, what = sizePause, both
 	case matters(self.Room-p.self.Room, p.self.Room):
 		wait, what = sizePause, registration
