@@ -8,6 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -54,4 +55,30 @@ func TestShardDoesNotAnnounceAPartitionThatLeft(t *testing.T) {
 			t.Errorf("shard 7 announces a partition of shard %d: %t", assigned, announced)
 		}
 	}
+}
+
+// A topic's status is reused only while nothing but its sizes can have changed.
+func TestReusedStatusFollowsChanges(t *testing.T) {
+	l, err := openLone(vfs.NewMem())
+	expect.NoError(t, err)
+	defer func() { expect.NoError(t, l.close()) }()
+	leaders := peers.NewLeaders(1, func() []int32 { return nil }, func(int32, byte, []byte) {}, func([]peers.PartitionID) {}, l.r.log)
+	rep, v := &Reporter{ReporterOptions: ReporterOptions{Self: 1, Replicas: l.r, Leaders: leaders}}, viewOf(before)
+	status := func() cluster.NodeStatus { s, _ := rep.Status(v); return s }
+	for index := range int32(2000) {
+		leaders.Set(peers.PartitionID{TopicID: lonePartition.TopicID, Index: index}, 71, 1, true)
+	}
+	l.r.Reconcile(t.Context(), v)
+	testwait.True(t, "the group to have its members", func() bool { return status().Moving == nil })
+
+	leaders.Set(lonePartition, 71, 2, true)
+	expect.That(status().Leads["t"][0], len(status().Lagging)).Is(t, 2, 0)
+	leaders.SetInSync(cluster.SoloID(cluster.TopicPartition{Topic: "t"}, lonePartition.TopicID), 71, 2, nil)
+	expect.That(len(status().Lagging)).Is(t, 1)
+	leaders.Set(peers.PartitionID{TopicID: lonePartition.TopicID, Index: 9}, 71, 1, false)
+	expect.That(len(status().Leads["t"])).Is(t, 1999)
+	moved := before
+	moved.Generation++
+	v = viewOf(moved)
+	expect.That(len(status().Moving)).Is(t, 1)
 }

@@ -49,6 +49,7 @@ var limits = []limit{
 	{workload: "limited:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 8},
 	{workload: "limited-compact:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 15},
 	{workload: "limited-rebuild:1000", figure: "p99_ms", than: "steady:1000", thanFigure: "p50_ms", most: true, bound: 15},
+	{workload: "first-writes:10000", figure: "p99_ms", than: "released", most: true, bound: 0.33},
 	{workload: "read-first:16", figure: "rate", than: kafkaDefault, bound: 0.85},
 	{workload: "create:20000", figure: "change_ms", than: "create:2000", most: true, bound: 2},
 

@@ -39,6 +39,9 @@ func freeBlock(c *chunk) { freeBlocks[sizeClass(len(c.buf))].Put(c) }
 // addFile appends the bytes [pos, end) of the segment's file to the view. After an error, the view
 // holds the bytes that precede it. Caching and read-ahead are left to the kernel (ADR 52).
 func (v *view) addFile(s *segment, pos, end int64) error {
+	if s.firstRead(pos, end) && v.addDirect(s, pos, end) {
+		return nil
+	}
 	for pos < end {
 		to := min(end, pos+blockBytes)
 		c := newBlock(pos, int(to-pos))

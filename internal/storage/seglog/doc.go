@@ -4,7 +4,7 @@
 //
 // Segments are a derived store. The node's write-ahead log holds every entry
 // until a durable manifest names the segment bytes that came from it, so
-// Append writes nothing and waits for no disk; SyncTo, or SyncAll for many
+// Append writes nothing and waits for no disk; SyncTo, or SyncAll and SyncSpread for many
 // logs, is the only call that makes anything durable.
 //
 // # Files

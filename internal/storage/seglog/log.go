@@ -82,6 +82,7 @@ type Log struct {
 	life     atomic.Int64          // see Rewind; changed under appendMu, syncMu and mu
 	lastTick atomic.Int64          // Writer.tick of the last Append
 	cost     atomic.Int64          // of the writes that the scheduler has not been told of
+	reread   atomic.Bool           // a reader has gone back in a file, or follows another one
 	dead     atomic.Pointer[error] // why it accepts nothing more: closed or failed
 	failure  atomic.Pointer[error] // what failed, until OnFatal was told
 

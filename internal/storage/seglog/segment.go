@@ -35,6 +35,9 @@ type segment struct {
 
 	ahead SegmentInfo // what its file holds, durably, by Pin.StageEnd
 
+	uncached atomic.Bool  // its last large write went around the page cache
+	readTo   atomic.Int64 // the end of its last direct read
+
 	firstTime  int64 // see Log.FirstTimestamp
 	firstKnown bool
 

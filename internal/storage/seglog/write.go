@@ -235,6 +235,7 @@ func (l *Log) writeDirect(s *segment, buf []byte, pos int64) error {
 		}
 	}
 	_, err := s.direct.WriteAt(buf[from-pos:to-pos], from)
+	s.uncached.Store(err == nil)
 	if vfs.RefusesDirect(err) {
 		l.logger.Warn("file system refuses direct writes, using the page cache", "dir", l.dir, "err", err)
 		err = errors.Join(s.direct.Close(), writeAll(s, [][]byte{buf[from-pos : to-pos]}, from))

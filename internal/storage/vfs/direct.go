@@ -38,3 +38,17 @@ func OpenDirect(fsys FS, name string) (File, error) {
 // RefusesDirect says that the file system has refused a direct write, not that the write
 // has failed: some take O_DIRECT, but not in pages of this size.
 func RefusesDirect(err error) bool { return errors.Is(err, syscall.EINVAL) }
+
+// ReadDirect reads whole pages of a file around the page cache, into buffers that begin at a page. It may
+// return fewer bytes without an error.
+func ReadDirect(fsys FS, name string, bufs [][]byte, off int64) (int, error) {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	if err := makeDirect(f); err != nil {
+		return 0, err
+	}
+	return readVAt(f, bufs, off)
+}
