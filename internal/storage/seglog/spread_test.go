@@ -114,7 +114,7 @@ func TestNewFilesArePacedAndFlushed(t *testing.T) {
 	})
 }
 
-func TestPacingNeverHoldsUpAppends(t *testing.T) {
+func TestShortMemoryEndsThePacing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now().Add(time.Second)
 		newPacedDisk(t, WriterOptions{TailBytes: 4 << 20}, 40, 1<<20)
