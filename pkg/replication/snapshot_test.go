@@ -44,6 +44,8 @@ func TestWhichSnapshotsAreDue(t *testing.T) {
 		f(3, 1)
 		host.tight.Store(false)
 		host.cfg.WALSizeLimit = 2 * host.wal.Stats().UsedBytes
+		f(3) // the second has not grown to twice what a snapshot leaves
+		host.cfg.WALSizeLimit /= 2
 		f(3, 2)
 		large.stopped.Store(&io.EOF)
 		must(t, host.groups[2].store.DeleteRange(1, 4))

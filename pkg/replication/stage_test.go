@@ -345,7 +345,7 @@ func TestIdleFollowerIsGivenUp(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	r := &round{ctx: ctx, cancel: cancel, throttle: &pace.Limiter{Rate: -1}, idle: time.AfterFunc(0, func() { cancel(errIdle) })}
 	<-ctx.Done()
-	r.sender = &stageSender{}
+	r.sender = &stageSender{g: &Group{host: &Host{}}}
 	if _, err := r.read(0, 0, 1, 1); !errors.Is(err, errIdle) {
 		t.Fatalf("got %v", err)
 	}

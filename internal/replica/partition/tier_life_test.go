@@ -37,7 +37,7 @@ func newTiered(t *testing.T, timestamps ...int64) *tiered {
 }
 
 func (r *tiered) nextUpload() (*Upload, error) {
-	return r.p.Tier().NextUpload(r.t.Context(), func() error { return nil })
+	return r.p.Tier().NextUpload(r.Context(), func() error { return nil })
 }
 
 func (r *tiered) upload() *Upload {
@@ -69,7 +69,7 @@ func TestUploadsFollowTheLog(t *testing.T) {
 	r.due()
 	r.prints(true, 2*size)(r.store.scheduled, tier.Status().LagBytes)
 	testwait.True(t, "a lag", func() bool { return tier.Status().Lag > 0 })
-	r.is(errOf(tier.NextUpload(r.t.Context(), func() error { return io.EOF })), io.EOF)
+	r.is(errOf(tier.NextUpload(r.Context(), func() error { return io.EOF })), io.EOF)
 	u := r.upload()
 	r.prints(remote.Extent{Next: 1, Bytes: size, MaxTimestamp: 10}, 3, size)(u.Extent, u.Begin.Epoch, tier.Status().LagBytes)
 	r.upload()

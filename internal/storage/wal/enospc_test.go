@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -55,16 +56,21 @@ func TestFillingRestsUnlessTheFileIsNeededSoon(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		file, err := vfs.NewFail(newMem(t), func(vfs.Op, string) error { time.Sleep(time.Millisecond); return nil }).Create("/data/f")
 		must(t, err)
+		scheduler := &iosched.Scheduler{}
+		scheduler.Commits.Observe(time.Millisecond)
+		go scheduler.Run(t.Context(), &Log{})
+		time.Sleep(time.Second)
+		scheduler.Upkeep(1 << 20) // uses up the time that it has saved
 		f := func(l *Log, want string) {
 			t.Helper()
-			l.opened = time.Now()
+			l.opened, l.opts.Scheduler = time.Now(), scheduler
 			must(t, patientFile{file, l}.Preallocate(2*minBatch))
 			equal(t, time.Since(l.opened), want)
 			equal(t, time.Duration(l.progress.Load()), want)
 		}
 		fresh := []*logFile{{size: 9, end: 2}}
-		f(&Log{patient: true, files: fresh}, "8ms")
-		f(&Log{patient: true, files: []*logFile{{size: 9, end: 3}}}, "2ms")
+		f(&Log{patient: true, files: fresh}, "8.8125ms")
+		f(&Log{patient: true, files: []*logFile{{size: 9, end: 4}}}, "2ms")
 		f(&Log{patient: true, files: fresh, closed: true}, "2ms")
 		f(&Log{patient: true, files: fresh, extra: 1}, "2ms")
 		f(&Log{files: fresh}, "2ms")
