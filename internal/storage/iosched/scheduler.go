@@ -118,6 +118,7 @@ func (s *Scheduler) Upkeep(bytes int64) {
 }
 
 // Bulk paces work without a deadline, such as scrubbing and repair. limit is the work's own setting, or nil.
+// If its Rate is negative, the operator has asked for no limit, and the work does not wait.
 func (s *Scheduler) Bulk(ctx context.Context, limit *pace.Limiter, bytes int64) error {
 	return s.wait(ctx, limit, bytes, false)
 }
@@ -130,7 +131,7 @@ func (s *Scheduler) Follow(ctx context.Context, limit *pace.Limiter, bytes int64
 
 func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, follows bool) error {
 	turn := time.Now()
-	if s != nil {
+	if lifted := limit != nil && limit.Rate < 0; s != nil && !lifted {
 		s.mu.Lock()
 		var exempt int64
 		if follows {
