@@ -100,7 +100,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	if s.eased.IsZero() {
 		rate := float64(s.throttle.Rate)
 		if s.throttle == s.g.host.throttle {
-			rate /= float64(max(1, s.g.host.places.busy()))
+			rate = float64(s.g.host.catchUpRate()) / float64(max(1, s.g.host.places.busy()))
 		}
 		throttled := rate > 0 && got > 0.8*rate // there is more to gain by keepUp
 		if small && !stuck || throttled || written < 0.7*got {

@@ -66,6 +66,15 @@ func (h *Host) awaitCharge(ctx context.Context, throttle *pace.Limiter, charged 
 	return h.scheduler.Bulk(ctx, nil, charged)
 }
 
+// catchUpRate returns the bytes per second that lagging followers can count on together; 0 or less is no limit.
+// What the scheduler allows on top may go to compaction and uploads.
+func (h *Host) catchUpRate() int64 {
+	if bulk := h.scheduler.BulkRate(); bulk > 0 {
+		return min(bulk, h.throttle.Rate)
+	}
+	return h.throttle.Rate
+}
+
 // limitOf returns the bytes per second that can pass a throttle now; 0 is no limit.
 func (h *Host) limitOf(throttle *pace.Limiter) int64 {
 	if throttle.IsSet() {

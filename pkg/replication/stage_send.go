@@ -165,7 +165,7 @@ func (s *stageSender) isMove() bool { return s.throttle == s.g.host.moves.out }
 // that is more than their share of the node's: a follower that is in sync is sent
 // all of it too. grown is what was written in a time, and sent in the round after.
 func (s *stageSender) keepUp(grown int64, in time.Duration) {
-	rate := s.g.host.throttle.Rate
+	rate := s.g.host.catchUpRate()
 	if s.isMove() || rate <= 0 || in <= 0 {
 		return
 	}

@@ -154,6 +154,9 @@ func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, 
 
 // BulkRate returns the current limit on bulk work in bytes per second; 0 is no limit.
 func (s *Scheduler) BulkRate() int64 {
+	if s == nil {
+		return 0
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(s.bulk.rate, 0)

@@ -1,0 +1,31 @@
+package replication
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
+)
+
+func TestSchedulerYieldsToAFollowerThatDoesNotGain(t *testing.T) {
+	const mib = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		h := &Host{throttle: &pace.Limiter{Rate: 1000 * mib}, scheduler: schedulerOf(nil), ctx: t.Context()}
+		h.scheduler.Commits.Observe(time.Millisecond)
+		go h.runScheduler()
+		time.Sleep(time.Second)
+		s := &stageSender{g: &Group{log: slog.New(slog.DiscardHandler), host: h}, throttle: h.throttle}
+
+		s.keepUp(10*mib, time.Second)
+		expect.That(s.throttle == h.throttle).Is(t, true)
+
+		// The follower gets the scheduler's floor plus the log's rate.
+		s.ease(2000*mib, 10*time.Second, 150*mib)
+		s.keepUp(150*mib, time.Second)
+		producersThrottled := s.g.pace.Load() != nil
+		expect.That(producersThrottled, s.throttle.Rate).Is(t, false, 300*mib)
+	})
+}
