@@ -150,25 +150,37 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 		}
 		due := h.dueSnapshots()
 		rest.note(len(due))
-		var wg sync.WaitGroup
-		slots := make(chan struct{}, snapshotsAtOnce)
-		for _, g := range due {
-			if ctx.Err() != nil {
-				break
+		began := time.Now()
+		if takeSnapshots(ctx, due); time.Since(began) > snapshotCheck {
+			// The log needs a moment to free its files. Until then, the same groups would seem due again.
+			tick.Reset(snapshotCheck)
+			select {
+			case <-h.pressure:
+			default:
 			}
-			slots <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-slots }()
-				jobs.Snapshot.Begin(g.log, g)
-				err := g.snapshotInBackground()
-				jobs.Snapshot.Note(g.log, g, err)
-				if err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
-					g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
-				}
-			})
 		}
-		wg.Wait()
 	}
+}
+
+func takeSnapshots(ctx context.Context, due []*Group) {
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, snapshotsAtOnce)
+	for _, g := range due {
+		if ctx.Err() != nil {
+			break
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			jobs.Snapshot.Begin(g.log, g)
+			err := g.snapshotInBackground()
+			jobs.Snapshot.Note(g.log, g, err)
+			if err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
+				g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // noSpace says whether a snapshot failed for want of space. Raft hands on the text of an
@@ -235,7 +247,7 @@ func (h *Host) dueSnapshots() []*Group {
 		} else if h.cfg.Space != nil {
 			bytes, limit = g.credits.written.Load()-g.snapshotAt.Load(), min(limit, 2*h.logShare())
 		}
-		if bytes > limit || g.replica == pinning || g.wanted.due(time.Now(), pause) {
+		if bytes > limit || g.replica == pinning || pinning != 0 && g.outlived(h.cfg.WALSizeLimit/4) > 0 || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
 		}
 	}
@@ -338,7 +350,7 @@ func (g *Group) reload(change func(*raft.ReloadableConfig)) error {
 }
 
 // trailing is the number of entries whose bytes fit into TrailingBytes, or into
-// the group's share of the log if that is less.
+// the group's share of the log if that is less, without those that are outlived.
 func (g *Group) trailing(s sized) uint64 {
 	if g.host.tight.Load() {
 		if last, err := g.store.LastIndex(); err == nil && s.BytesFrom(last) > leastSnapshot {
@@ -346,7 +358,11 @@ func (g *Group) trailing(s sized) uint64 {
 		}
 		return g.newestWithin(s, leastSnapshot)
 	}
-	return g.newestWithin(s, min(g.host.cfg.TrailingBytes, g.host.logShare()))
+	n := g.newestWithin(s, min(g.host.cfg.TrailingBytes, g.host.logShare()))
+	if old := g.outlived(g.host.cfg.WALSizeLimit / 8); old > 0 {
+		n = min(n, max(g.raft.LastIndex()-old, 1))
+	}
+	return n
 }
 
 // logShare is each group's part of an eighth of WALSizeLimit.

@@ -69,6 +69,7 @@ type sharedLog interface {
 	sized
 	aheadLog
 	Applied(index uint64)
+	LastBehind(bytes int64) uint64
 	Truncate(minIndex, maxIndex uint64) error
 	SetUrgent(on bool)
 	Park(on bool)

@@ -27,7 +27,7 @@ func TestLimitedWorkloads(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("cgroups need root")
 	}
-	for workload, figure := range map[string]string{"limited:30": "volume_writes", "limited-compact:30": "compact_s", "limited-rebuild:30": "rebuild_s"} {
+	for workload, figure := range map[string]string{"limited:30": "volume_writes", "limited-commits:30": "volume_writes", "limited-compact:30": "compact_s", "limited-rebuild:30": "rebuild_s"} {
 		t.Run(workload, func(t *testing.T) {
 			cfg := short(t, "raftsman", workload)
 			if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Figures["p99_ms"] <= 0 || r.Figures[figure] <= 0 {

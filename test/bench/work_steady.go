@@ -25,6 +25,28 @@ func steadyLatency(ctx context.Context, e *env) (figures, error) {
 	return e.finished(ctx, l)
 }
 
+// steadyWithCommits adds a slow raft group, which leaves a few entries in every file of the write-ahead log.
+func steadyWithCommits(ctx context.Context, e *env) (figures, error) {
+	commit := func(ctx context.Context) error {
+		return e.client.adm.CommitAllOffsets(ctx, "steady", kadm.Offsets{topic: {0: {Topic: topic, LeaderEpoch: -1}}})
+	}
+	if err := eventually(ctx, time.Minute, func() error { return commit(ctx) }); err != nil {
+		return nil, err
+	}
+	committing, stop := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() {
+		var err error
+		for err == nil && pass(committing, 20*time.Millisecond) == nil {
+			err = commit(ctx)
+		}
+		ended <- err
+	}()
+	f, err := steadyLatency(ctx, e)
+	stop()
+	return f, errors.Join(err, <-ended)
+}
+
 // clientStart is how long the clients get to connect, and to load the metadata of thousands of partitions.
 const clientStart = 3 * time.Second
 

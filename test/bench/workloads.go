@@ -32,6 +32,7 @@ var workloads = []workload{
 	{name: "paced", partitions: 16, run: paced, help: "latency of producers at -rate, with 5 ms of linger"},
 	{name: "steady", partitions: 1000, run: steadyLatency, help: "the same at 15 MB a second"},
 	{name: "limited", partitions: 1000, run: steadyLatency, limited: true, root: true, help: "steady, with -volume-iops and -volume-bytes for each node; needs root"},
+	{name: "limited-commits", partitions: 1000, run: steadyWithCommits, limited: true, root: true, help: "the same while a group commits an offset up to 50 times a second"},
 	{name: "limited-compact", partitions: 1000, run: steadyWhileCompacting, limited: true, root: true, help: "the same while -read-bytes of another topic are compacted"},
 	{name: "limited-rebuild", partitions: 1000, run: starter(startSteadyBytes).besideRebuild, limited: true, root: true, help: "the same while a node with -read-bytes is rebuilt"},
 	{name: "first-writes", partitions: 10000, run: firstWrites, fresh: true, help: "latency of 5,000 messages a second to new partitions, without a warm-up"},

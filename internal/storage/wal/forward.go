@@ -51,12 +51,21 @@ func (o *Options) forwardAbove() int64 {
 const (
 	// copyBytes is what one copy holds at most, so that appends need not wait long.
 	copyBytes = 8 << 20
-	// aloneShare of a file is the most that is copied to let go of empty files
+	// aloneShare of a file is the most that is copied to let go of empty or sparse files
 	// behind it while the log is small anyway.
 	aloneShare = 16
+	// sparseFrames is the most that a sparse file has live. Each is a read that appends wait for.
+	sparseFrames = 512
 	// tightShare of a file is the most that is copied to give it back to a full disk.
 	tightShare = 4
 )
+
+// worthFreeing reports whether a small copy frees the oldest file, and the next one needs little more. A group
+// that is written slowly would otherwise keep the log full of nearly empty files.
+func (o *Options) worthFreeing(oldest, next *logFile) bool {
+	little := o.maxRequest() / aloneShare
+	return oldest.liveBytes <= little && (next.live == 0 || oldest.live <= sparseFrames && next.liveBytes <= little)
+}
 
 // gather decides what to copy next, if anything. Nothing is in flight while it
 // runs, since the committer calls it; what is queued comes after the copy.
@@ -95,7 +104,7 @@ func (l *Log) gather(room, credit int64) *request {
 			l.tooSmallLocked(live, credit)
 			return nil
 		}
-	case len(l.files)-i < 4 || l.files[i+1].live > 0 || oldest.liveBytes > l.opts.maxRequest()/aloneShare:
+	case len(l.files)-i < 4 || !l.opts.worthFreeing(oldest, l.files[i+1]):
 		return nil
 	}
 	r := newRequest(nil, opForward)

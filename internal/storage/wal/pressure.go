@@ -122,3 +122,17 @@ func (l *Log) pressure() {
 		l.opts.OnPressure()
 	}
 }
+
+// LastBehind returns the group's last index in a file that is more than so many bytes behind the current one, or 0.
+func (g *Group) LastBehind(bytes int64) uint64 {
+	l := g.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	current := l.files[len(l.files)-1].seq
+	for i, s := range slices.Backward(g.slots) {
+		if int64(current-s.seq)*l.opts.FileSize > bytes {
+			return g.first + uint64(i)
+		}
+	}
+	return 0
+}
