@@ -124,7 +124,9 @@ func (bc *beatCall) resolve(payload []byte, err error) {
 				b.t.progress.noteMissing(b.dst, b.term)
 			case flags&beatMissed != 0:
 				err = errMissed
-			case resp.Term <= b.term:
+			case resp.Term > b.term:
+				b.t.progress.later.Store(resp.Term)
+			default:
 				if resp.LastLog < bc.matched[i] {
 					b.t.progress.noteLoss(b.dst, b.term)
 				}

@@ -9,8 +9,9 @@ import (
 // progress is what the responses of a group's followers have told about them,
 // in the newest term in which this replica sent appends.
 type progress struct {
-	fellBack atomic.Bool // a follower said that less is committed than it had before
-	arrived  atomic.Bool // a follower answered that its node did not hold before
+	fellBack atomic.Bool   // a follower said that less is committed than it had before
+	arrived  atomic.Bool   // a follower answered that its node did not hold before
+	later    atomic.Uint64 // a follower's term that was above that of a heartbeat
 
 	mu    sync.Mutex
 	term  uint64

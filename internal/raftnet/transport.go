@@ -258,6 +258,9 @@ func (t *Transport) Arrived() bool {
 	return t.progress.arrived.Load() && t.progress.arrived.Swap(false)
 }
 
+// LaterTerm returns the term of the last follower that refused a heartbeat as outdated, or 0. Raft ignores it.
+func (t *Transport) LaterTerm() uint64 { return t.progress.later.Load() }
+
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox.consume }
 

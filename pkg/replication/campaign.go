@@ -143,14 +143,21 @@ func (g *Group) answerOrphan(follower, term uint64) {
 		return
 	}
 	if term > status.Term {
-		g.alter(func() {
-			g.log.Info("stepping down: a follower has seen a later term", "follower", follower, "term", term)
-			_ = g.becomeFollower(term) // if it did not work the follower will report again
-		})
+		g.yieldTo(term, "follower", follower)
 		return
 	}
 	g.trans.Appeared(follower)
 	g.trans.TellLeader(follower, status.Term)
+}
+
+// yieldTo ends a leadership whose term a follower has left.
+func (g *Group) yieldTo(term uint64, facts ...any) {
+	g.alter(func() {
+		if term > g.raft.CurrentTerm() {
+			g.log.Info("stepping down: a follower has seen a later term", append(facts, "term", term)...)
+			_ = g.becomeFollower(term) // after a failure, the follower says so again
+		}
+	})
 }
 
 // checkStatus has run look again if it has missed a change.

@@ -41,6 +41,9 @@ func (h *Host) tend(g *Group, now time.Time, allUp bool) {
 	if term := g.raft.CurrentTerm(); term != c.term {
 		*c = leaderCare{term: term, nudgeGap: minNudge}
 	}
+	if later := g.trans.LaterTerm(); later > c.term {
+		g.yieldTo(later)
+	}
 	if missing := g.trans.Missing(); !allUp || !c.alone.IsZero() || len(missing) > 0 {
 		h.checkMajority(g, missing, now)
 	}
