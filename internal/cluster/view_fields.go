@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"slices"
-	"unique"
-)
+import "slices"
 
 // viewField applies the changes of one kind of key to a draft. If put returns an error, the value
 // is invalid and the view keeps the last valid one.
@@ -124,11 +121,13 @@ func loadNode(n *Node, k parsedKey, it item) error {
 	return n.check(k.id)
 }
 
-// deduplicate lets an assignment share its strings and replicas with others. A pass over all partitions, by the
+// deduplicate lets an assignment share equal strings and replicas with one of its shard. A pass over all partitions, by the
 // controller or the garbage collector, then touches far less memory.
 func (d *draft) deduplicate(tp TopicPartition, a Assignment) (TopicPartition, Assignment) {
-	tp.Topic, a.TopicID = unique.Make(tp.Topic).Value(), unique.Make(a.TopicID).Value()
-	for _, other := range d.next.Assignments.InShard(a.Shard) {
+	for at, other := range d.next.Assignments.InShard(a.Shard) {
+		if at.Topic == tp.Topic && other.TopicID == a.TopicID {
+			tp.Topic, a.TopicID = at.Topic, other.TopicID
+		}
 		if slices.Equal(other.Replicas, a.Replicas) {
 			a.Replicas = slices.Clip(other.Replicas)
 		}

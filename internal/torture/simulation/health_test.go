@@ -91,12 +91,14 @@ func TestHealthNamesSaturatedDisksOfFewShards(t *testing.T) {
 func TestHealthNamesLimitedVolumes(t *testing.T) {
 	simulated(t, 6, func(r *rig) {
 		for p := range int32(6) {
-			r.load(p, 1<<10)
+			r.load(p, 64<<10)
 		}
+		var report health.Report
+		defer func() { r.t.Logf("%+v", report.Findings) }()
 		for _, fsync := range []time.Duration{100 * ms, 5 * ms} {
 			r.allDisks(torture.DiskSpeed{Fsync: fsync})
 			r.await("health to follow the volumes", func() bool {
-				report := r.health(r.nodes[0])
+				report = r.health(r.nodes[0])
 				limited := slices.ContainsFunc(report.Findings, func(f health.Finding) bool { return f.Kind == "volume-limited" })
 				return report.State == health.Healthy && limited == (fsync == 100*ms)
 			})
