@@ -130,7 +130,7 @@ func (g *Group) LastBehind(bytes int64) uint64 {
 	defer l.mu.Unlock()
 	current := l.files[len(l.files)-1].seq
 	for i, s := range slices.Backward(g.slots) {
-		if int64(current-s.seq)*l.opts.FileSize > bytes {
+		if s.seq < current && int64(current-s.seq)*l.opts.FileSize > bytes {
 			return g.first + uint64(i)
 		}
 	}

@@ -12,3 +12,9 @@ func TestSlackEndsOneFileBeforeAppendsWait(t *testing.T) {
 	}
 	equal(t, slacks[len(slacks)-4:], []int64{124, 60, 0, 0})
 }
+
+func TestUnwrittenEntriesAreNotBehind(t *testing.T) {
+	l := &Log{opts: Options{FileSize: 10}, files: []*logFile{{life: life{seq: 9}}}}
+	g := &Group{log: l, first: 1, slots: []slot{{seq: 6}, {seq: 7}, {seq: 9}, {seq: aheadSeq}}}
+	equal(t, []uint64{g.LastBehind(10), g.LastBehind(20), g.LastBehind(30)}, []uint64{2, 1, 0})
+}
