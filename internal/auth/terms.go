@@ -179,3 +179,8 @@ func (t ResourceType) Operations() []Operation {
 	}
 	return nil
 }
+
+// AppliesTo reports whether an ACL for the operation can have an effect on a type of resource.
+func (o Operation) AppliesTo(t ResourceType) bool {
+	return o == All || o == Delete && t == ClusterType || slices.Contains(t.Operations(), o)
+}

@@ -21,7 +21,7 @@ const (
 )
 
 const (
-	saltBytes    = 24
+	SaltBytes    = 24
 	maxSaltBytes = 1024
 )
 
@@ -84,7 +84,7 @@ func (h Hash) Verifier(salted, salt []byte, iterations int) Verifier {
 func NewUser(password string) (User, error) {
 	u := User{SCRAM: make(map[string]Verifier), DecoyKey: rand.Text()}
 	for _, mechanism := range []string{ScramSHA256, ScramSHA512} {
-		h, salt := HashOf(mechanism), make([]byte, saltBytes)
+		h, salt := HashOf(mechanism), make([]byte, SaltBytes)
 		rand.Read(salt)
 		salted, err := h.Salted(password, salt, MinIterations)
 		if err != nil {
@@ -153,5 +153,5 @@ func (p *Policy) Verifier(user, mechanism string) (Verifier, bool) {
 		return v, true
 	}
 	h := HashOf(mechanism)
-	return Verifier{Iterations: MinIterations, Salt: h.HMAC(p.decoyKey, "decoy "+user)[:saltBytes], StoredKey: make([]byte, h().Size())}, false
+	return Verifier{Iterations: MinIterations, Salt: h.HMAC(p.decoyKey, "decoy "+user)[:SaltBytes], StoredKey: make([]byte, h().Size())}, false
 }

@@ -41,6 +41,11 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 		}
 		s.unexpected(x, r.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
+		if err == nil && resource.Type == ConfigTopic && clientutil.AsksForFactor(req) {
+			if t, ok := s.backend.TopicSummary(resource.Name); ok {
+				clientutil.SetFactor(&rr, t.Factor)
+			}
+		}
 		for j := range entries {
 			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, entries[j].Def.Name) {
 				rr.Configs = append(rr.Configs, describeConfig(&entries[j], req))

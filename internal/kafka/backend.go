@@ -67,6 +67,7 @@ type TopicInfo struct {
 	Name       string
 	ID         [16]byte
 	Internal   bool
+	Factor     int16           // the replication factor that it was given
 	Partitions []PartitionInfo // ordered by Index, which starts at 0 and has no gaps
 	// MaxMessageBytes bounds one batch (max.message.bytes); 0 means
 	// Limits.MaxMessageBytes.

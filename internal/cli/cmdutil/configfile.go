@@ -1,13 +1,10 @@
 package cmdutil
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -37,21 +34,11 @@ func readConfigFile(file string, explicit bool) (map[string]fileValue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
-	if b, err = textio.Decode(b); err != nil {
+	top, err := textio.ParseYAML(b)
+	if err != nil {
 		return nil, fmt.Errorf("--config: file %s: %w", file, err)
 	}
-	var doc, more yaml.Node
-	d := yaml.NewDecoder(bytes.NewReader(b))
-	if err := d.Decode(&doc); err == io.EOF {
-		return nil, nil // nothing but comments
-	} else if err != nil {
-		return nil, fmt.Errorf("--config: file %s: %w%s", file, err, yamlHint(b, err))
-	}
-	if err := d.Decode(&more); err != io.EOF && (err != nil || more.Content[0].Tag != "!!null" || d.Decode(&more) != io.EOF) {
-		return nil, fmt.Errorf("--config: file %s: it must contain exactly one YAML document", file)
-	}
-	top := doc.Content[0]
-	if top.Kind == yaml.ScalarNode && top.Tag == "!!null" {
+	if top == nil {
 		return nil, nil
 	}
 	if top.Kind != yaml.MappingNode {
@@ -100,25 +87,4 @@ func readValue(key, node *yaml.Node) (fileValue, error) {
 	}
 	v.empty = len(nodes) > 0 && len(v.values) == 0
 	return v, nil
-}
-
-var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
-
-// yamlHint names the usual causes of the parser's errors, as the end of a message.
-func yamlHint(text []byte, err error) string {
-	switch said := err.Error(); {
-	case bytes.Contains(text, []byte(":\u00a0")):
-		return "; a no-break space (U+00A0) follows a colon: replace it with a plain space"
-	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")):
-		return "; remove the ``` lines around the settings"
-	case tabIndent.Match(text) && (strings.Contains(said, "tab") || strings.Contains(said, "cannot start any token")):
-		return "; indent with spaces, not tabs"
-	case strings.Contains(said, "escape"), strings.Contains(said, "hexdecimal"):
-		return "; put text with backslashes in single quotes"
-	case strings.Contains(said, "anchor"), strings.Contains(said, "alphabetic or numeric"), strings.Contains(said, "cannot start any token"):
-		return "; put a value that begins with *, &, @ or % in quotes"
-	case strings.Contains(said, "mapping values"):
-		return `; each key begins its line, and a value with ": " needs quotes`
-	}
-	return ""
 }

@@ -75,6 +75,22 @@ func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo
 	return client, nil
 }
 
+// TryLogin connects to one broker with the profile's TLS settings, but as another user.
+func TryLogin(ctx context.Context, broker, user, password, mechanism string) error {
+	c, err := connectionOf(ctx)
+	if err != nil {
+		return err
+	}
+	other := c.profile
+	other.User, other.Password, other.Mechanism = user, password, mechanism
+	client, err := other.Kafka(c.open, kgo.SeedBrokers(broker), kgo.ClientID("raftsman-cli"))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.Ping(ctx)
+}
+
 // unreachable says what to look at when no broker answers.
 func unreachable(ctx context.Context, brokers string, err error) error {
 	if missing := missingInProfile(ctx); missing != "" && closedByNode(err) {

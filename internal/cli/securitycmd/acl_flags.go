@@ -108,7 +108,7 @@ func (f *aclFlags) checkComplete() error {
 		}
 	}
 	for _, op := range f.operations {
-		if !slices.ContainsFunc(f.resources, func(r auth.Resource) bool { return applies(op, r.Type) }) {
+		if !slices.ContainsFunc(f.resources, func(r auth.Resource) bool { return op.AppliesTo(r.Type) }) {
 			return fmt.Errorf("--operation %s applies to none of these resources", op)
 		}
 	}
@@ -116,10 +116,6 @@ func (f *aclFlags) checkComplete() error {
 		f.hosts = []string{auth.Wildcard}
 	}
 	return nil
-}
-
-func applies(op auth.Operation, t auth.ResourceType) bool {
-	return op == auth.All || op == auth.Delete && t == auth.ClusterType || slices.Contains(t.Operations(), op)
 }
 
 func (f *aclFlags) selectsAll() bool {
@@ -136,7 +132,7 @@ func (f *aclFlags) filters() (all []kmsg.DeleteACLsRequestFilter) {
 					if r.Type == auth.ClusterType && pattern == auth.Prefixed {
 						pattern = auth.Literal
 					}
-					if f.creates && !applies(op, r.Type) {
+					if f.creates && !op.AppliesTo(r.Type) {
 						continue
 					}
 					all = append(all, kmsg.DeleteACLsRequestFilter{

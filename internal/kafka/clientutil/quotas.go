@@ -13,8 +13,8 @@ import (
 	"github.com/raftsman/raftsman/internal/units"
 )
 
-// defaultEntity stands for each user, client id or address without a quota of its own.
-const defaultEntity = "<default>"
+// DefaultEntity stands for each user, client id or address without a quota of its own.
+const DefaultEntity = "<default>"
 
 // Quota is an entity with its limits.
 type Quota struct {
@@ -32,7 +32,7 @@ func ListQuotas(ctx context.Context, adm *kadm.Client) ([]Quota, error) {
 		q := Quota{Limits: make(auth.Limits)}
 		for _, part := range d.Entity {
 			if field := map[string]*string{"user": &q.User, "client-id": &q.ClientID, "ip": &q.IP}[part.Type]; field != nil {
-				*field = *cmp.Or(part.Name, new(defaultEntity))
+				*field = *cmp.Or(part.Name, new(DefaultEntity))
 			}
 		}
 		for _, v := range d.Values {
@@ -55,7 +55,7 @@ func NewQuotaChange(entity auth.Entity) (*QuotaChange, error) {
 	c.entity.User.Name = strings.TrimPrefix(entity.User.Name, auth.UserPrefix)
 	for _, p := range c.entity.Parts() {
 		switch {
-		case p.Default || p.Name == defaultEntity:
+		case p.Default || p.Name == DefaultEntity:
 			*p.Selector = auth.Default()
 			c.entry.Entity = append(c.entry.Entity, kadm.ClientQuotaEntityComponent{Type: p.Type})
 		case p.Name != "":
@@ -73,7 +73,7 @@ func (c *QuotaChange) Set(name, value string) (err error) {
 	}
 	op := kadm.AlterClientQuotaOp{Key: name, Remove: value == "none"}
 	if err = c.entity.CheckQuota(name); err == nil && !op.Remove {
-		if op.Value, err = parseRate(name, value); err == nil {
+		if op.Value, err = ParseRate(name, value); err == nil {
 			err = auth.Limits{name: op.Value}.Validate(c.entity)
 		}
 	}
@@ -95,7 +95,8 @@ func (c *QuotaChange) Apply(ctx context.Context, adm *kadm.Client) error {
 	return err
 }
 
-func parseRate(name, text string) (float64, error) {
+// ParseRate reads the value of a quota. A byte rate may have a unit.
+func ParseRate(name, text string) (float64, error) {
 	if value, err := strconv.ParseFloat(text, 64); err == nil {
 		return value, nil
 	}

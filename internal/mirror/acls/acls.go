@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
@@ -84,10 +85,7 @@ func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string
 
 // list returns all of the source's ACLs in order, or none.
 func list(ctx context.Context, client *kgo.Client, m cluster.Mirror) (all []auth.ACL, err error) {
-	shard := client.RequestSharded(ctx, &kmsg.DescribeACLsRequest{
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})[0]
+	shard := client.RequestSharded(ctx, clientutil.AllACLs())[0]
 	if shard.Err != nil {
 		return nil, shard.Err
 	}
@@ -103,14 +101,7 @@ func list(ctx context.Context, client *kgo.Client, m cluster.Mirror) (all []auth
 	if id := *cmp.Or(metadata.ClusterID, new("")); m.ClusterID != "" && id != m.ClusterID {
 		return nil, fmt.Errorf("the source has cluster id %q, not %q: correct the mirror's address", id, m.ClusterID)
 	}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			all = append(all, auth.ACL{
-				Permission: auth.Permission(a.PermissionType), Principal: a.Principal, Host: a.Host, Operation: auth.Operation(a.Operation),
-				Type: auth.ResourceType(r.ResourceType), Name: r.ResourceName, Pattern: auth.Pattern(r.ResourcePatternType),
-			})
-		}
-	}
+	all = clientutil.ACLsOf(resp)
 	slices.SortFunc(all, auth.ACL.Compare)
 	return slices.Compact(all), nil
 }

@@ -1,0 +1,150 @@
+// Package applycmd has the commands that make a cluster match a file, and that write such a file.
+package applycmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/clusterfile"
+)
+
+type apply struct {
+	connection
+	files   []string
+	prune   bool
+	confirm cmdutil.Confirmation
+	format  output.Format
+
+	result  result
+	warned  map[string]bool
+	removes int  // how many removals were confirmed
+	began   bool // a change may have been made
+}
+
+// result is what apply shows: the changes that it made, or would make.
+type result struct {
+	DryRun   bool                 `json:"dry_run"`
+	Changes  []clusterfile.Change `json:"changes"`
+	Warnings []string             `json:"warnings"`
+}
+
+// NewApply returns raftsman apply.
+func NewApply() *cobra.Command {
+	a := apply{warned: map[string]bool{}, result: result{Changes: []clusterfile.Change{}, Warnings: []string{}}}
+	cmd := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Make topics, settings, users, ACLs and quotas match a YAML file",
+		Long: `Checks the whole file, and then creates and changes what it lists. A config is complete:
+a setting that it lacks is unset. Everything else stays, unless you give --prune. No topic
+is ever deleted. Before a change that may delete records, the command warns, and at a
+terminal it asks. It is safe to repeat. Each section of the file is optional:
+
+  cluster:
+    config: {log.retention.ms: 14d}
+  topics:
+    - {name: orders, partitions: 12, replication-factor: 3, config: {retention.ms: 30d}}
+  groups:
+    - {name: billing, config: {consumer.session.timeout.ms: 1m}}
+  users:
+    - {name: billing, password-file: billing.txt}  # or password-env: VARIABLE
+  acls:
+    - {allow: "User:billing", topic: orders, group: billing, operation: [read]}
+  quotas:
+    - {user: billing, consumer-byte-rate: 10MiB}
+
+See docs/operations/apply.md.`,
+		Example: "  raftsman apply -f cluster.yaml --dry-run\n  raftsman apply -f cluster.yaml",
+		RunE:    a.run,
+	}
+	f := cmd.Flags()
+	f.StringArrayVarP(&a.files, "file", "f", nil, "the YAML file; - is standard input")
+	f.BoolVar(&a.result.DryRun, "dry-run", false, "show the difference, and change nothing")
+	f.BoolVar(&a.prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks")
+	a.bind(cmd)
+	a.confirm.Bind(cmd)
+	a.format.Bind(cmd)
+	return cmd
+}
+
+func (a *apply) run(cmd *cobra.Command, args []string) error {
+	if a.files = append(a.files, args...); len(a.files) != 1 {
+		return exitcode.Invalid(errors.New("give one file with -f; see raftsman apply --help"))
+	}
+	name, want, err := readDocument(a.files[0], cmd.InOrStdin())
+	if err != nil {
+		return exitcode.Invalid(fmt.Errorf("%s: nothing was changed:\n%w", name, err))
+	}
+	err = a.retry(cmd, func(c *clusterfile.Cluster) error { return a.attempt(cmd, c, want) })
+	switch {
+	case err == nil:
+	case a.began:
+		err = fmt.Errorf("%s may be applied only in part; repeat the command to continue:\n%w", name, err)
+	default:
+		return fmt.Errorf("%s: nothing was changed:\n%w", name, err)
+	}
+	return errors.Join(err, output.Render(cmd, a.format, a.result, a.result.table))
+}
+
+func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *clusterfile.Document) error {
+	plan, err := c.Plan(cmd.Context(), want, a.prune)
+	if err != nil {
+		return err
+	}
+	a.warn(cmd, plan.Warnings)
+	risky := a.warn(cmd, plan.Losses) || plan.Removals() > a.removes
+	if a.result.DryRun {
+		a.result.Changes = output.ListOf(plan.Changes())
+		return nil
+	}
+	if a.removes = plan.Removals(); risky && a.confirm.Wanted(cmd) {
+		if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { listChanges(w, plan.Changes()) }); err != nil {
+			return err
+		}
+		if err := cmdutil.Ask(cmd, "Make these changes?"); err != nil {
+			return err
+		}
+	}
+	a.began = true
+	done, err := c.Apply(cmd.Context(), plan)
+	a.result.Changes = append(a.result.Changes, done...)
+	return err
+}
+
+// warn prints each warning once, and reports whether any was new.
+func (a *apply) warn(cmd *cobra.Command, warnings clusterfile.Problems) (printed bool) {
+	for _, w := range warnings {
+		if text := w.Error(); !a.warned[text] {
+			output.Warnf(cmd.ErrOrStderr(), "%s", text)
+			a.warned[text], a.result.Warnings, printed = true, append(a.result.Warnings, text), true
+		}
+	}
+	return printed
+}
+
+func (r result) table(w io.Writer) {
+	listChanges(w, r.Changes)
+	switch count := output.Plural(len(r.Changes), "change", "changes"); {
+	case len(r.Changes) == 0:
+		output.Cells(w, "no changes")
+	case r.DryRun:
+		output.Cells(w, "would make "+count)
+	default:
+		output.Cells(w, "made "+count)
+	}
+}
+
+func listChanges(w io.Writer, changes []clusterfile.Change) {
+	for _, c := range changes {
+		output.Cells(w, strings.TrimSpace(c.Action+" "+c.Kind+" "+c.Name))
+		for _, detail := range c.Details {
+			output.Cells(w, "  "+detail)
+		}
+	}
+}

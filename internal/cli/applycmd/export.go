@@ -1,0 +1,37 @@
+package applycmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/clusterfile"
+)
+
+// NewExport returns raftsman export.
+func NewExport() *cobra.Command {
+	var to connection
+	cmd := &cobra.Command{
+		Use:   "export",
+		Short: "Print topics, settings, users, ACLs and quotas as a file for apply",
+		Long: `Prints the YAML that raftsman apply reads. It has no passwords, records, offsets, mirrors or
+settings of single nodes, and only the topics that you may describe.`,
+		Example: "  raftsman export > cluster.yaml",
+		Args:    cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var doc *clusterfile.Document
+			if err := to.retry(cmd, func(c *clusterfile.Cluster) (err error) {
+				doc, err = c.Export(cmd.Context())
+				return err
+			}); err != nil {
+				return err
+			}
+			text, err := doc.Format()
+			if err == nil {
+				_, err = cmd.OutOrStdout().Write(text)
+			}
+			return err
+		},
+	}
+	to.bind(cmd)
+	return cmd
+}

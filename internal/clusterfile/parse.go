@@ -1,0 +1,154 @@
+package clusterfile
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// Passwords read the passwords that a document refers to. They never return an empty one.
+type Passwords struct {
+	File, Variable func(name string) (string, error)
+}
+
+type parser struct {
+	reader
+	passwords Passwords
+	warnings  Problems
+	seen      map[[2]string]int // the line of each section's entries
+}
+
+// Parse reads a document, and checks all that can be checked without a cluster.
+func Parse(data []byte, passwords Passwords) (*Document, error) {
+	top, err := textio.ParseYAML(data)
+	if err != nil {
+		return nil, err
+	}
+	if top == nil {
+		return nil, errors.New("it is empty; raftsman apply --help has an example")
+	}
+	if err := top.Decode(new(any)); err != nil { // repeated keys, and aliases without an end
+		return nil, errors.New(strings.NewReplacer("yaml: unmarshal errors:\n  ", "", "\n  ", "\n").Replace(err.Error()))
+	}
+	p := &parser{passwords: passwords, seen: map[[2]string]int{}}
+	f := p.object(newField("the file", top.Line, top), "cluster", "topics", "groups", "users", "acls", "quotas")
+	d := &Document{
+		cluster: configured{f["cluster"].line, p.settings(p.object(f["cluster"], "config")["config"], config.Broker, config.BrokerNames())},
+		topics:  section(&p.reader, f["topics"], p.topic),
+		groups:  section(&p.reader, f["groups"], p.group),
+		users:   section(&p.reader, f["users"], p.user),
+		acls:    section(&p.reader, f["acls"], p.acl),
+		quotas:  section(&p.reader, f["quotas"], p.quota),
+	}
+	d.warnings = p.warnings
+	return d, p.err()
+}
+
+func (p *parser) name(entry, name field) string {
+	if name.absent() {
+		p.addf(entry.line, `an entry of %s needs "name: NAME"`, entry.key)
+	}
+	return p.text(name)
+}
+
+// once refuses a second entry with the same id.
+func (p *parser) once(entry field, id, hint string) {
+	if first, again := p.seen[[2]string{entry.key, id}]; again && id != "" {
+		p.addf(entry.line, "this entry of %s repeats the one in line %d%s: keep one of them", entry.key, first, hint)
+	}
+	p.seen[[2]string{entry.key, id}] = entry.line
+}
+
+func (p *parser) topic(into map[string]topic, entry field) {
+	f := p.object(entry, "name", "partitions", "replication-factor", "config")
+	name := p.name(entry, f["name"])
+	if name != "" && p.check(f["name"], cluster.ValidateTopicName(name)) && kafka.InternalTopic(name) {
+		p.addf(entry.line, "%s is an internal topic, which the nodes manage: remove it", name)
+	}
+	hint := ` ("." and "_" count as the same)`
+	if _, same := into[name]; same {
+		hint = ""
+	}
+	p.once(entry, strings.ReplaceAll(name, ".", "_"), hint)
+	into[name] = topic{
+		configured: configured{entry.line, p.settings(f["config"], config.Topic, config.TopicNames())},
+		partitions: p.count(f["partitions"], cluster.MaxPartitions), factor: p.count(f["replication-factor"], math.MaxInt16),
+	}
+}
+
+func (p *parser) group(into map[string]configured, entry field) {
+	f := p.object(entry, "name", "config")
+	name := p.name(entry, f["name"])
+	if len(name) > config.MaxGroupName {
+		p.addf(entry.line, "a group's name may have at most %d bytes", config.MaxGroupName)
+	}
+	p.once(entry, name, "")
+	into[name] = configured{entry.line, p.settings(f["config"], config.Group, config.GroupNames())}
+}
+
+func (p *parser) settings(of field, find func(string) (*config.Def, bool), known []string) settings {
+	fields := p.mapping(of)
+	if fields == nil {
+		return nil
+	}
+	set := settings{}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		f := fields[name]
+		switch def, ok := find(name); {
+		case !ok:
+			p.addf(f.line, "unknown setting %q%s", name, settingHint(f, known))
+		case def.ReadOnly:
+			p.addf(f.line, "%s cannot be changed while the nodes run: remove it", name)
+		case !managed(name):
+			p.addf(f.line, "%s belongs to a reassignment: remove it", name)
+		default:
+			set[name] = p.setting(f, def)
+		}
+	}
+	return set
+}
+
+func settingHint(f field, known []string) string {
+	meant := suggest.NearestName(f.key, known)
+	if synonyms := config.Synonyms(f.key); len(synonyms) > 0 && slices.Contains(known, synonyms[0].Name) {
+		meant = synonyms[0].Name
+	}
+	switch {
+	case f.value.Kind == yaml.MappingNode:
+		return "; write its whole name on one line, with dots"
+	case meant != "":
+		return "; did you mean " + meant + "?"
+	}
+	return "; docs/reference/kafka.md lists the settings"
+}
+
+func (p *parser) setting(f field, def *config.Def) string {
+	if def.Type == config.Boolean {
+		return strconv.FormatBool(p.flag(f))
+	}
+	typed, ok := "", true
+	if def.Type == config.List && f.value.Kind == yaml.SequenceNode {
+		typed = strings.Join(p.texts(f), ",")
+	} else if typed, ok = p.scalar(f); !ok {
+		return ""
+	}
+	value, err := config.Plain(def.Name, typed)
+	if err == nil {
+		err = def.Check(value)
+	}
+	if err != nil {
+		p.addf(f.line, "%w", err)
+	}
+	return normal(def, value)
+}

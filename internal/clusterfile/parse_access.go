@@ -1,0 +1,158 @@
+package clusterfile
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+func (p *parser) user(into map[string]user, entry field) {
+	f := p.object(entry, "name", "password-file", "password-env")
+	name := p.name(entry, f["name"])
+	if name != "" {
+		name = strings.TrimPrefix(name, auth.UserPrefix)
+		p.check(f["name"], auth.CheckUserName(name))
+	}
+	p.once(entry, name, "")
+	source, read := f["password-file"], p.passwords.File
+	if source.absent() {
+		source, read = f["password-env"], p.passwords.Variable
+	} else if !f["password-env"].absent() {
+		p.addf(entry.line, "give either password-file or password-env")
+	}
+	u := user{line: entry.line}
+	if where := p.text(source); where != "" {
+		var err error
+		u.password, err = read(where)
+		p.check(source, err)
+	}
+	into[name] = u
+}
+
+// maxACLs bounds what a few long lists can expand to.
+const maxACLs = 1_000_000
+
+// acl adds one for each principal, resource, operation and host, as raftsman acl create does.
+func (p *parser) acl(into map[auth.ACL]int, entry field) {
+	earlier := len(p.Problems)
+	f := p.object(entry, "allow", "deny", "topic", "group", "transactional-id", "cluster", "prefixed", "operation", "host", "delegation-token", "user")
+	permission := auth.Allow
+	if f["allow"].absent() {
+		permission = auth.Deny
+	}
+	principals, hosts, actions := p.texts(f[permission.String()]), p.texts(f["host"]), p.actions(f)
+	if hosts == nil {
+		hosts = []string{auth.Wildcard}
+	}
+	switch {
+	case len(p.Problems) > earlier:
+		return
+	case f["allow"].absent() == f["deny"].absent() || len(actions) == 0:
+		p.addf(entry.line, "an ACL needs either allow or deny, a resource (topic, group, transactional-id or cluster: true), and operation")
+		return
+	case len(into)+len(principals)*len(hosts)*len(actions) > maxACLs:
+		p.addf(entry.line, "the file has more than %d ACLs: use prefixes", maxACLs)
+		return
+	}
+	for _, a := range actions {
+		a.Permission = permission
+		for _, a.Principal = range principals {
+			for _, a.Host = range hosts {
+				if !p.check(entry, a.Validate()) {
+					return
+				}
+				if why := neverMatches(a); why != "" { // Kafka's tools create such ACLs, so an export may have them
+					p.warnings.addf(entry.line, "this ACL has no effect: %s", why)
+				}
+				into[a] = entry.line
+			}
+		}
+	}
+}
+
+// actions pairs each operation of an entry with the resources to which it applies, or else with all.
+func (p *parser) actions(f map[string]field) (actions []auth.ACL) {
+	pattern := auth.Literal
+	if p.flag(f["prefixed"]) {
+		pattern = auth.Prefixed
+	}
+	var resources []auth.ACL
+	for _, kind := range []auth.ResourceType{auth.TopicType, auth.GroupType, auth.TransactionalIDType, auth.DelegationTokenType, auth.UserType} {
+		for _, name := range p.texts(f[kind.String()]) {
+			resources = append(resources, auth.ACL{Type: kind, Name: name, Pattern: pattern})
+		}
+	}
+	if p.flag(f["cluster"]) {
+		if len(resources) > 0 {
+			pattern = auth.Literal
+		}
+		resources = append(resources, auth.ACL{Type: auth.ClusterType, Name: auth.ClusterName, Pattern: pattern})
+	}
+	for _, name := range p.texts(f["operation"]) {
+		var op auth.Operation
+		if !p.check(f["operation"], op.UnmarshalText([]byte(name))) {
+			continue
+		}
+		applies := func(a auth.ACL) bool { return op.AppliesTo(a.Type) }
+		toNone := !slices.ContainsFunc(resources, applies)
+		for _, a := range resources {
+			if a.Operation = op; toNone || applies(a) {
+				actions = append(actions, a)
+			}
+		}
+	}
+	return actions
+}
+
+// neverMatches says why no request can match an ACL, or returns "".
+func neverMatches(a auth.ACL) string {
+	switch _, isAddress := auth.ParseHost(a.Host); {
+	case !strings.HasPrefix(a.Principal, auth.UserPrefix) || a.Principal == auth.UserPrefix:
+		return "principals have the form User:NAME"
+	case !isAddress && a.Host != auth.Wildcard:
+		return "host must be an IP address or a CIDR range"
+	case !a.Operation.AppliesTo(a.Type):
+		return a.Operation.String() + " does not apply to a " + a.Type.String()
+	case a.Name == auth.Wildcard && a.Pattern == auth.Prefixed, a.Type == auth.TopicType && a.Name != auth.Wildcard && strings.Contains(a.Name, auth.Wildcard):
+		return `* stands for all names only by itself; for a prefix, leave it out and add "prefixed: true"`
+	case a.Type == auth.TopicType && strings.ContainsAny(a.Name, ", "):
+		return "write several topics as a list, such as [a, b]"
+	}
+	return ""
+}
+
+var quotaNames = []string{auth.ProducerByteRate, auth.ConsumerByteRate, auth.RequestPercentage, auth.ControllerMutationRate, auth.ConnectionCreationRate}
+
+// quotaKey spells a quota as the flags of raftsman quota set do.
+func quotaKey(name string) string { return strings.ReplaceAll(name, "_", "-") }
+
+func (p *parser) quota(into map[auth.Entity]quota, entry field) {
+	keys := []string{"user", "client-id", "ip"}
+	for _, name := range quotaNames {
+		keys = append(keys, quotaKey(name))
+	}
+	f := p.object(entry, keys...)
+	var entity auth.Entity
+	for _, part := range entity.Parts() {
+		if name := p.text(f[part.Type]); name == clientutil.DefaultEntity {
+			*part.Selector = auth.Default()
+		} else if name != "" {
+			*part.Selector = auth.Named(name)
+		}
+	}
+	entity.User.Name = strings.TrimPrefix(entity.User.Name, auth.UserPrefix)
+	p.check(entry, entity.Validate())
+	p.once(entry, entity.Path(), "")
+	limits := auth.Limits{}
+	for _, name := range quotaNames {
+		if limit := f[quotaKey(name)]; p.text(limit) != "" {
+			rate, err := clientutil.ParseRate(name, limit.value.Value)
+			if p.check(limit, err) && p.check(limit, auth.Limits{name: rate}.Validate(entity)) {
+				limits[name] = rate
+			}
+		}
+	}
+	into[entity] = quota{entry.line, limits}
+}

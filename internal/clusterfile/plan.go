@@ -1,0 +1,248 @@
+package clusterfile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// Change is one difference between a document and a cluster.
+type Change struct {
+	Action  string   `json:"action"` // create, set or delete
+	Kind    string   `json:"kind"`   // cluster, topic, group, user, acl or quota
+	Name    string   `json:"name"`
+	Details []string `json:"details,omitempty"`
+}
+
+// Actions of a Change. One with no action is not shown.
+const (
+	create = "create"
+	set    = "set"
+	remove = "delete"
+)
+
+// step is a change with its part of a request.
+type step[T any] struct {
+	Change
+	line    int
+	request T
+}
+
+type alteration = kmsg.IncrementalAlterConfigsRequestResource
+
+// Plan has the changes that make a cluster match a document. See stages for their order.
+type Plan struct {
+	// Losses say which records and offsets the changes may delete.
+	Losses Problems
+	// Warnings are about anything else.
+	Warnings Problems
+
+	topics, cluster, unpinned, factors, groups []step[alteration]
+	created                                    []step[kmsg.CreateTopicsRequestTopic]
+	grown                                      []step[kmsg.CreatePartitionsRequestTopic]
+	quotas                                     []step[kmsg.AlterClientQuotasRequestEntry]
+	addedACLs, removedACLs                     map[auth.Permission][]step[auth.ACL]
+	passwords, removedUsers                    []step[credential]
+
+	// The node validates against its present settings, so it checks these instead of created and groups.
+	createdToCheck []step[kmsg.CreateTopicsRequestTopic]
+	groupsToCheck  []step[alteration]
+}
+
+// planner compares without a network or a clock.
+type planner struct {
+	Plan
+	want    *Document
+	have    *state
+	next    config.Brokers // have.brokers after the change
+	prune   bool
+	caller  string
+	refused Problems
+}
+
+func newPlan(want *Document, have *state, prune bool, caller string) (*Plan, Problems) {
+	p := &planner{want: want, have: have, next: have.brokers, prune: prune, caller: caller}
+	p.Warnings = slices.Clone(want.warnings)
+	p.planCluster()
+	for _, name := range union(want.topics, have.topics, cmp.Compare) {
+		if _, exists := have.topics[name]; exists {
+			p.planTopicSettings(name)
+			p.planTopicSize(name)
+		} else {
+			p.planNewTopic(name)
+		}
+	}
+	for _, name := range union(want.groups, have.groups, cmp.Compare) {
+		p.planGroup(name)
+	}
+	p.planAccess()
+	return &p.Plan, p.refused
+}
+
+func union[K comparable, V any](a, b map[K]V, order func(K, K) int) []K {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.SortFunc(keys, order)
+	return slices.Compact(keys)
+}
+
+// differences describes how to get from some settings to others.
+func differences(from, to settings) (details []string) {
+	show := func(values settings, name string) string {
+		if value, ok := values[name]; ok {
+			return cmp.Or(readable(name, value), `""`)
+		}
+		return "unset"
+	}
+	for _, op := range alter(0, "", from, to).Configs {
+		details = append(details, fmt.Sprintf("%s: %s -> %s", op.Name, show(from, op.Name), show(to, op.Name)))
+	}
+	return details
+}
+
+func alter(kind kmsg.ConfigResourceType, resource string, from, to settings) alteration {
+	a := alteration{ResourceType: kind, ResourceName: resource}
+	for _, name := range union(from, to, cmp.Compare) {
+		old, wasSet := from[name]
+		if value, stays := to[name]; !stays {
+			a.Configs = append(a.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+		} else if !wasSet || old != value {
+			a.Configs = append(a.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+		}
+	}
+	return a
+}
+
+func (p *planner) planCluster() {
+	from, to, line := p.have.cluster.config, p.want.cluster.config, p.want.cluster.line
+	if to == nil || maps.Equal(from, to) {
+		return
+	}
+	p.next = p.have.brokers.With(config.DynamicDefaultBroker, to)
+	p.cluster = []step[alteration]{{Change{set, "cluster", "", differences(from, to)}, line, alter(kmsg.ConfigResourceTypeBroker, "", from, to)}}
+	if loss := offsetsLoss(p.have.brokers, p.next); loss != "" {
+		p.Losses.addf(line, "groups may lose offsets: %s", loss)
+	}
+}
+
+// pinned adds to a topic's settings the new values of the defaults that are about to change. The topic
+// thus goes from its old values to its new ones at once: a mix of both could delete records that neither would.
+func (p *planner) pinned(own settings) settings {
+	if p.cluster == nil {
+		return own
+	}
+	all := settings{}
+	maps.Copy(all, own)
+	for _, name := range config.TopicNames() {
+		before, _ := p.have.brokers.Topic(own, name)
+		if after, _ := p.next.Topic(own, name); after.Value != before.Value {
+			all[name] = after.Normal().Value
+		}
+	}
+	return all
+}
+
+func (p *planner) planTopicSettings(name string) {
+	from, to, line := p.have.topics[name].config, p.want.topics[name].config, p.want.topics[name].line
+	if to == nil {
+		to, line = from, p.want.cluster.line
+	}
+	for _, loss := range recordLosses(effective{p.have.brokers, from}, effective{p.next, to}) {
+		p.Losses.addf(line, "topic %s may lose records: %s", name, loss)
+	}
+	if maps.Equal(from, to) {
+		return
+	}
+	if config.Tiered(from) && to[config.RemoteStorage] == "" {
+		p.refused.addf(line, "topic %s has tiered storage: add %s to its config, as true or false", name, config.RemoteStorage)
+		return
+	}
+	between := p.pinned(to)
+	p.topics = append(p.topics, step[alteration]{Change{set, "topic", name, differences(from, to)}, line, alter(kmsg.ConfigResourceTypeTopic, name, from, between)})
+	if !maps.Equal(between, to) {
+		p.unpinned = append(p.unpinned, step[alteration]{Change{Kind: "topic", Name: name}, line, alter(kmsg.ConfigResourceTypeTopic, name, between, to)})
+	}
+}
+
+func (p *planner) planTopicSize(name string) {
+	from, to := p.have.topics[name], p.want.topics[name]
+	change := func(what string, from, to int) Change {
+		return Change{set, "topic", name, []string{fmt.Sprintf("%s: %d -> %d", what, from, to)}}
+	}
+	if to.partitions > from.partitions {
+		request := kmsg.CreatePartitionsRequestTopic{Topic: name, Count: int32(to.partitions)}
+		p.grown = append(p.grown, step[kmsg.CreatePartitionsRequestTopic]{change("partitions", from.partitions, to.partitions), to.line, request})
+		p.Warnings.addf(to.line, "topic %s gets more partitions, so its keys may map to other ones", name)
+	} else if to.partitions != 0 && to.partitions < from.partitions {
+		p.refused.addf(to.line, "topic %s has %d partitions, and none can be removed: use that number or more", name, from.partitions)
+	}
+	switch {
+	case to.factor == 0 || to.factor == from.factor:
+	case to.factor == 2 && from.factor == 3: // as after a creation with --raise-two-replicas
+		p.Warnings.addf(to.line, "topic %s keeps three replicas, because two would not survive the loss of a node; raftsman topic set lowers it anyway", name)
+	default:
+		request := alter(kmsg.ConfigResourceTypeTopic, name, nil, settings{config.ReplicationFactor: strconv.Itoa(to.factor)})
+		p.factors = append(p.factors, step[alteration]{change("replication-factor", from.factor, to.factor), to.line, request})
+		p.Warnings.addf(to.line, "topic %s goes from %d to %d replicas in the background; raftsman ops list shows the progress", name, from.factor, to.factor)
+	}
+}
+
+func (p *planner) planNewTopic(name string) {
+	t := p.want.topics[name]
+	change := Change{Action: create, Kind: "topic", Name: name}
+	if t.partitions > 0 {
+		change.Details = append(change.Details, fmt.Sprint("partitions: ", t.partitions))
+	}
+	if t.factor > 0 {
+		change.Details = append(change.Details, fmt.Sprint("replication-factor: ", t.factor))
+	}
+	for _, setting := range slices.Sorted(maps.Keys(t.config)) {
+		change.Details = append(change.Details, setting+": "+readable(setting, t.config[setting]))
+	}
+	request := kmsg.CreateTopicsRequestTopic{
+		Topic: name, NumPartitions: int32(cmp.Or(t.partitions, p.nextDefault("num.partitions"))),
+		ReplicationFactor: int16(cmp.Or(t.factor, p.nextDefault("default.replication.factor"))),
+	}
+	with := func(values settings) step[kmsg.CreateTopicsRequestTopic] {
+		s := step[kmsg.CreateTopicsRequestTopic]{change, t.line, request}
+		for name, value := range values {
+			s.request.Configs = append(s.request.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+		}
+		return s
+	}
+	p.created, p.createdToCheck = append(p.created, with(t.config)), append(p.createdToCheck, with(p.pinned(t.config)))
+}
+
+// nextDefault returns a default that the document sets, or -1 for the cluster's.
+func (p *planner) nextDefault(name string) int {
+	return cmp.Or(int(config.Number(p.want.cluster.config[name])), -1)
+}
+
+func (p *planner) planGroup(name string) {
+	want, listed := p.want.groups[name]
+	from, to, action := p.have.groups[name].config, want.config, set
+	if !listed && p.prune {
+		to, action = settings{}, remove
+	}
+	if to == nil || maps.Equal(from, to) {
+		return
+	}
+	s := step[alteration]{Change{action, "group", name, differences(from, to)}, want.line, alter(kmsg.ConfigResourceTypeGroupConfig, name, from, to)}
+	p.groups = append(p.groups, s)
+	var whole config.Change
+	for name, value := range to {
+		whole.Ops = append(whole.Ops, config.Op{Name: name, Value: value})
+	}
+	_, before := p.have.brokers.AlterGroup(nil, whole)
+	if _, after := p.next.AlterGroup(nil, whole); p.cluster != nil && after != nil {
+		p.refused.addf(want.line, "group %s: %w", name, after)
+	} else if p.cluster == nil || before == nil {
+		p.groupsToCheck = append(p.groupsToCheck, s)
+	}
+}

@@ -1,0 +1,110 @@
+package clusterfile
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
+)
+
+func stateOf(t *testing.T, text string) *state {
+	s := newState()
+	s.Document = *parse(t, text)
+	s.brokers = s.brokers.With(config.DynamicDefaultBroker, s.cluster.config)
+	return s
+}
+
+func planOf(t *testing.T, have, want string, prune bool) *Plan {
+	t.Helper()
+	p, refused := newPlan(parse(t, want), stateOf(t, have), prune, "me")
+	expect.NoError(t, refused.err())
+	return p
+}
+
+func withConfigs(cluster, topic string) string {
+	return fmt.Sprintf("cluster: {config: {%s}}\ntopics: [{name: t, config: {%s}}]", cluster, topic)
+}
+
+func TestLosses(t *testing.T) {
+	loses := func(have, want, loss string) {
+		t.Helper()
+		expect.That(planOf(t, have, want, false).Losses.Error()).Is(t, loss)
+	}
+	const own = "line 2: topic t may lose records: "
+	loses(withConfigs("", ""), withConfigs("", "retention.ms: 7d"), "")
+	loses(withConfigs("", ""), withConfigs("", "retention.ms: forever"), "")
+	loses(withConfigs("", "retention.ms: 3d"), withConfigs("", "retention.ms: 0"), own+"retention.ms goes from 3d to 0")
+	loses(withConfigs("", "retention.ms: forever"), withConfigs("log.retention.hours: 24", ""), own+"retention.ms goes from forever to 1d")
+	loses(withConfigs("", "retention.ms: forever"), "topics: [{name: t}]", "")
+	loses(withConfigs("", ""), withConfigs("", "retention.bytes: 1GiB"), own+"retention.bytes goes from unlimited to 1GiB")
+	loses(withConfigs("", "cleanup.policy: compact"), withConfigs("", ""), own+"cleanup.policy goes from compact to delete")
+	loses(withConfigs("", "cleanup.policy: compact"), withConfigs("", "cleanup.policy: compact, retention.ms: 1"), "")
+	loses(withConfigs("", "remote.storage.enable: true"), withConfigs("", "remote.storage.enable: false"), own+"remote.storage.enable goes from true to false")
+	loses(withConfigs("log.retention.ms: 3d", ""), "cluster: {config: {log.retention.ms: 1d}}", "line 1: topic t may lose records: retention.ms goes from 3d to 1d")
+	loses(withConfigs("offsets.retention.minutes: 2d", ""), withConfigs("offsets.retention.minutes: 1d", ""), "line 1: groups may lose offsets: offsets.retention.minutes goes from 2d to 1d")
+}
+
+// Wherever a plan is interrupted, a topic has all of its old values or all of its new ones.
+func TestNoStepMixesOldAndNewSettings(t *testing.T) {
+	var documents []string
+	for _, cluster := range []string{"", "log.retention.hours: 1", "log.retention.ms: 30d", "log.cleanup.policy: compact, log.retention.ms: 1s"} {
+		for _, topic := range []string{"", "retention.ms: 30d", "cleanup.policy: delete", "cleanup.policy: compact, retention.ms: 1s"} {
+			documents = append(documents, withConfigs(cluster, topic))
+		}
+	}
+	inEffect := func(s *state) string {
+		e := effective{s.brokers, s.topics["t"].config}
+		return e.value("cleanup.policy") + " " + e.value("retention.ms")
+	}
+	for _, have := range documents {
+		for _, want := range documents {
+			now, goal := stateOf(t, have), stateOf(t, want)
+			before := inEffect(now)
+			for _, stage := range planOf(t, have, want, false).stages() {
+				alterations, _ := stage.(batches[alteration])
+				for _, s := range alterations.steps {
+					if now.alter(s.request); inEffect(now) != before && inEffect(now) != inEffect(goal) {
+						t.Errorf("%s is between\n%s\nand\n%s", inEffect(now), have, want)
+					}
+				}
+			}
+			expect.That(maps.Equal(now.cluster.config, goal.cluster.config), now.topics["t"].config).Is(t, true, goal.topics["t"].config)
+		}
+	}
+}
+
+func (s *state) alter(a alteration) {
+	values := s.cluster.config
+	if a.ResourceType == kmsg.ConfigResourceTypeTopic {
+		values = s.topics[a.ResourceName].config
+	}
+	for _, op := range a.Configs {
+		if delete(values, op.Name); op.Value != nil {
+			values[op.Name] = *op.Value
+		}
+	}
+}
+
+func TestPruning(t *testing.T) {
+	const have = `
+topics: [{name: t}]
+users: [{name: admin}, {name: me}, {name: old}]
+acls: [{deny: "User:a", topic: t, operation: read}, {allow: ["User:*", "User:me"], topic: t, operation: read}]`
+	const want = `
+topics: []
+users: [{name: new}]
+acls: [{allow: "User:*", topic: u, operation: read}, {deny: "User:a", topic: u, operation: read}]`
+	summary := func(want string, prune bool) (lines []string) {
+		for _, c := range planOf(t, have, want, prune).Changes() {
+			lines = append(lines, fmt.Sprintf("%s %.4s,", c.Action, c.Name))
+		}
+		return lines
+	}
+	expect.That(summary(want, false)).Is(t, "[create deny, create allo, create new,]")
+	expect.That(summary(want, true)).Is(t, "[create deny, delete old, create allo, delete allo, delete deny, create new,]")
+	expect.That(summary("topics: []\nusers:", true)).Is(t, "[]")
+}

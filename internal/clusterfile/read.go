@@ -1,0 +1,185 @@
+package clusterfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// Cluster is a connection to one node, so that each request sees the changes of those before it.
+type Cluster struct {
+	Node   kmsg.Requestor
+	NodeID int32
+	// User is the caller's name, if it logs in with a password.
+	User string
+	// LogIn tries a password on a new connection. It may be called concurrently.
+	LogIn func(ctx context.Context, user, password, mechanism string) error
+}
+
+// state is what a plan needs to know of a cluster.
+type state struct {
+	Document
+	brokers   config.Brokers  // the node's layers, as far as the described resources inherit from them
+	unsecured bool            // it has neither ACLs nor logins
+	outdated  map[string]bool // the users whose password is not the document's
+}
+
+func newState() *state {
+	s := &state{Document: everything(), outdated: map[string]bool{}}
+	for _, source := range []config.Source{config.DynamicBroker, config.DynamicDefaultBroker, config.StaticBroker} {
+		s.brokers = append(s.brokers, config.Layer{Source: source, Values: map[string]string{}})
+	}
+	return s
+}
+
+// everything returns a document that has all sections, without entries.
+func everything() Document {
+	return Document{
+		cluster: configured{config: settings{}}, topics: map[string]topic{}, groups: map[string]configured{},
+		users: map[string]user{}, acls: map[auth.ACL]int{}, quotas: map[auth.Entity]quota{},
+	}
+}
+
+// Export describes the cluster. Without security it has no section for ACLs.
+func (c *Cluster) Export(ctx context.Context) (*Document, error) {
+	s, err := c.read(ctx, new(everything()), true)
+	if s.unsecured {
+		s.acls = nil
+	}
+	return &s.Document, err
+}
+
+// read fetches only what want is about, so that the caller needs no other permissions.
+func (c *Cluster) read(ctx context.Context, want *Document, allGroups bool) (*state, error) {
+	s := newState()
+	for _, part := range []struct {
+		what   string
+		wanted bool
+		read   func() error
+	}{
+		{"the cluster's settings", want.cluster.config != nil, func() error { return c.readCluster(ctx, s) }},
+		{"the topics", want.cluster.config != nil || want.topics != nil, func() error { return c.readTopics(ctx, s, want) }},
+		{"the groups' settings", want.groups != nil, func() error { return c.readGroups(ctx, s, want, allGroups) }},
+		{"the ACLs", want.acls != nil || want.users != nil, func() error { return c.readACLs(ctx, s) }},
+		{"the users", want.users != nil, func() error { return c.readUsers(ctx, s, want) }},
+		{"the quotas", want.quotas != nil, func() error { return c.readQuotas(ctx, s) }},
+	} {
+		if !part.wanted {
+			continue
+		}
+		if err := part.read(); err != nil {
+			return s, fmt.Errorf("read %s: %w", part.what, err)
+		}
+	}
+	return s, nil
+}
+
+type description = kmsg.DescribeConfigsResponseResource
+
+// describe passes on the settings of each resource, and adds what they inherit to the state's layers.
+func (c *Cluster) describe(ctx context.Context, s *state, kind kmsg.ConfigResourceType, names []string, each func(*description)) error {
+	for some := range slices.Chunk(names, batchSize) {
+		req := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
+		clientutil.AskForFactor(&req)
+		for _, name := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+		}
+		resp, err := req.RequestWith(ctx, c.Node)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
+				return fmt.Errorf("%q: %w", r.ResourceName, err)
+			}
+			s.inherit(&r)
+			each(&r)
+		}
+	}
+	return nil
+}
+
+func (s *state) inherit(r *description) {
+	for _, setting := range r.Configs {
+		for _, synonym := range setting.ConfigSynonyms {
+			for _, layer := range s.brokers {
+				if layer.Source == config.Source(synonym.Source) && synonym.Value != nil {
+					layer.Values[synonym.Name] = *synonym.Value
+				}
+			}
+		}
+	}
+}
+
+// own returns the settings from one source. It leaves out those of a later version.
+func own(r *description, source config.Source, find func(string) (*config.Def, bool)) settings {
+	set := settings{}
+	for _, s := range r.Configs {
+		if def, known := find(s.Name); known && config.Source(s.Source) == source && s.Value != nil && managed(s.Name) {
+			set[s.Name] = normal(def, *s.Value)
+		}
+	}
+	return set
+}
+
+func (c *Cluster) readCluster(ctx context.Context, s *state) error {
+	return c.describe(ctx, s, kmsg.ConfigResourceTypeBroker, []string{"", fmt.Sprint(c.NodeID)}, func(r *description) {
+		if r.ResourceName == "" {
+			s.cluster.config = own(r, config.DynamicDefaultBroker, config.Broker)
+		}
+	})
+}
+
+// readTopics reads all of them if want has cluster settings, which any topic may inherit.
+func (c *Cluster) readTopics(ctx context.Context, s *state, want *Document) error {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.Node)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == nil || t.IsInternal || want.topics[*t.Topic].line == 0 && want.cluster.config == nil {
+			continue
+		}
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			return fmt.Errorf("%q: %w", *t.Topic, err)
+		}
+		found := topic{partitions: len(t.Partitions)}
+		for _, p := range t.Partitions { // one that is moving has more replicas
+			if n := len(p.Replicas); n > 0 && (found.factor == 0 || n < found.factor) {
+				found.factor = n
+			}
+		}
+		s.topics[*t.Topic] = found
+	}
+	return c.describe(ctx, s, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(s.topics)), func(r *description) {
+		t := s.topics[r.ResourceName]
+		if factor, ok := clientutil.FactorOf(r); ok {
+			t.factor = factor
+		}
+		t.config = own(r, config.DynamicTopic, config.Topic)
+		s.topics[r.ResourceName] = t
+	})
+}
+
+func (c *Cluster) readGroups(ctx context.Context, s *state, want *Document, all bool) (err error) {
+	names := slices.Sorted(maps.Keys(want.groups))
+	if all {
+		if names, err = clientutil.ConfiguredGroups(ctx, c.Node); err != nil && !errors.Is(err, kerr.UnsupportedVersion) {
+			return err
+		}
+	}
+	return c.describe(ctx, s, kmsg.ConfigResourceTypeGroupConfig, names, func(r *description) {
+		if set := own(r, config.DynamicGroup, config.Group); len(set) > 0 {
+			s.groups[r.ResourceName] = configured{config: set}
+		}
+	})
+}

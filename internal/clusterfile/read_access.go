@@ -1,0 +1,95 @@
+package clusterfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+func (c *Cluster) readACLs(ctx context.Context, s *state) error {
+	acls, err := clientutil.ListACLs(ctx, c.Node, clientutil.AllACLs())
+	if s.unsecured = errors.Is(err, kerr.SecurityDisabled); s.unsecured {
+		return nil
+	}
+	for _, a := range acls {
+		s.acls[a] = 0
+	}
+	return err
+}
+
+// mechanisms are those that each user gets, with their numbers in the Kafka protocol.
+var mechanisms = []struct {
+	name string
+	id   int8
+}{{auth.ScramSHA512, 2}, {auth.ScramSHA256, 1}}
+
+const loginsAtOnce = 8
+
+// readUsers compares passwords by logging in, because no API returns a credential.
+func (c *Cluster) readUsers(ctx context.Context, s *state, want *Document) error {
+	resp, err := new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, c.Node)
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	logins, ctx := errgroup.WithContext(ctx)
+	logins.SetLimit(loginsAtOnce)
+	for _, u := range resp.Results {
+		s.users[u.User] = user{}
+		if password := want.users[u.User].password; password != "" && !s.unsecured {
+			logins.Go(func() error {
+				outdated, err := c.refuses(ctx, u.User, password)
+				mu.Lock()
+				defer mu.Unlock()
+				s.outdated[u.User] = outdated
+				return err
+			})
+		}
+	}
+	return errors.Join(clientutil.Code(resp.ErrorCode, resp.ErrorMessage), logins.Wait())
+}
+
+// refuses tries each mechanism, because an interrupted change may have reached only one.
+func (c *Cluster) refuses(ctx context.Context, name, password string) (bool, error) {
+	for _, m := range mechanisms {
+		if err := c.LogIn(ctx, name, password, m.name); errors.Is(err, kerr.SaslAuthenticationFailed) {
+			return true, nil
+		} else if err != nil {
+			return false, fmt.Errorf("try the password of %q: %w", name, err)
+		}
+	}
+	return false, nil
+}
+
+func (c *Cluster) readQuotas(ctx context.Context, s *state) error {
+	resp, err := new(kmsg.DescribeClientQuotasRequest).RequestWith(ctx, c.Node)
+	if err != nil {
+		return err
+	}
+	for _, entry := range resp.Entries {
+		var entity auth.Entity
+		for _, given := range entry.Entity {
+			for _, part := range entity.Parts() {
+				if part.Type == given.Type && given.Name == nil {
+					*part.Selector = auth.Default()
+				} else if part.Type == given.Type {
+					*part.Selector = auth.Named(*given.Name)
+				}
+			}
+		}
+		limits := auth.Limits{}
+		for _, v := range entry.Values {
+			limits[v.Key] = v.Value
+		}
+		s.quotas[entity] = quota{limits: limits}
+	}
+	return clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
+}
