@@ -40,9 +40,9 @@ func keepMirrored(v *cluster.View, t cluster.Topic, replace bool, next map[strin
 		case replace && !set:
 			next[name] = t.Config[name]
 		case overridden:
-			return config.Invalid(fmt.Sprintf("Mirror %s sets %s: run raftsman mirror update %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
+			return config.Invalid(fmt.Sprintf("Mirror %s sets %s: run raftsman mirror set %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
 		default:
-			return config.Invalid(fmt.Sprintf("Mirror %s copies %s: change it at the source, or run raftsman mirror update %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
+			return config.Invalid(fmt.Sprintf("Mirror %s copies %s: change it at the source, or run raftsman mirror set %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
 		}
 	}
 	return nil

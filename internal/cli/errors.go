@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,7 +10,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
@@ -27,7 +25,7 @@ var permissions = map[string]string{
 	"topic delete":      "delete on the topic",
 	"topic trim":        "delete on the topic",
 	"topic describe":    "describe on the topic",
-	"topic alter":       "describe and alter-configs on the topic, and alter on it to add partitions",
+	"topic set":         "describe and alter-configs on the topic, and alter on it to add partitions",
 	"group describe":    "describe on the group and on its topics",
 	"group delete":      "delete on the group",
 	"group reset":       "read on the group and on its topics",
@@ -42,6 +40,11 @@ var permissions = map[string]string{
 	"quota set":         "alter-configs and describe-configs on the cluster",
 	"backup create":     "read and describe-configs on the topics, and describe on the groups and on the topics __consumer_offsets and __transaction_state; with transactions also cluster-action on the cluster",
 
+	"apply":                "describe, describe-configs, create, alter and alter-configs on what the file lists; for the sections cluster, users, acls and quotas also on the cluster",
+	"export":               "describe and describe-configs on the cluster, the topics and the groups",
+	"topic config get":     "describe and describe-configs on the topic",
+	"topic config set":     "describe and alter-configs on the topic",
+	"topic config unset":   "describe and alter-configs on the topic",
 	"cluster config get":   "describe-configs on the cluster",
 	"cluster config set":   "alter-configs on the cluster",
 	"cluster config unset": "alter-configs on the cluster",
@@ -64,38 +67,19 @@ func explainErrors(cmd *cobra.Command) {
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err, name := run(cmd, args), cmdutil.CommandName(cmd)
-		if code := kafkaCode(err); code != nil && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
+		if code := cmdutil.KafkaCode(err); code != nil && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
 			err = fmt.Errorf("%w\nThe ACLs deny this. It needs %s: see raftsman acl create --help", err, cmp.Or(permissions[name], "a further permission"))
 		}
-		if code := kafkaCode(err); code == kerr.GroupMaxSizeReached || code == kerr.InvalidCommitOffsetSize {
+		if code := cmdutil.KafkaCode(err); code == kerr.GroupMaxSizeReached || code == kerr.InvalidCommitOffsetSize {
 			err = fmt.Errorf("%w\nThe coordinator's memory budget for groups may be used up: see its log and --max-group-memory", err)
 		}
 		switch {
 		case err == nil || exitcode.Chosen(err) || slices.Contains(ownExitCodes, name):
 		case errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EISDIR)):
 			err = exitcode.Permanent(exitcode.Usage, err)
-		case permanent(err):
+		case cmdutil.Permanent(err):
 			err = exitcode.Permanent(exitcode.Refused, err)
 		}
 		return cmdutil.CompatibleExit(err)
 	}
-}
-
-func kafkaCode(err error) *kerr.Error {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-		err = shards.Errs[0].Err
-	}
-	code, _ := errors.AsType[*kerr.Error](err)
-	return code
-}
-
-// passing are errors that Kafka's clients do not retry, but that end by themselves.
-var passing = []*kerr.Error{kerr.UnknownServerError, kerr.BrokerNotAvailable, kerr.RebalanceInProgress, kerr.ReassignmentInProgress,
-	kerr.ConcurrentTransactions, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.IllegalGeneration, kerr.UnknownMemberID}
-
-func permanent(err error) bool {
-	if code := kafkaCode(err); code != nil {
-		return !code.Retriable && !slices.Contains(passing, code)
-	}
-	return cmdutil.IsRefusal(err) || errors.As(err, new(*tls.CertificateVerificationError))
 }

@@ -44,7 +44,7 @@ func expectLine(t *testing.T, code int, stdin, line string, says ...string) stri
 		t.Errorf("%s: exit code %d, want %d\n%s%s", line, got, code, out, errs)
 	}
 	for _, want := range says {
-		if !strings.Contains(out+errs, want) {
+		if !strings.Contains(out+errs, want) && !strings.Contains(strings.Join(strings.Fields(out+errs), " "), want) {
 			t.Errorf("%s: no %q in\n%s%s", line, want, out, errs)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 var mirrorCases = []commandCase{
 	{path: "mirror status", json: "-o json", fails: "none"},
 	{path: "mirror create", json: "old --from {source} --credentials admin --topics orders,pay* -o json", fails: "old --from SSL://kafka:9093"},
-	{path: "mirror update", json: "old --rate 10MiB -o json", fails: "old"},
+	{path: "mirror set", json: "old --rate 10MiB -o json", fails: "old"},
 	{path: "mirror pause", json: "old -o json", fails: "none"},
 	{path: "mirror resume", json: "old -o json", fails: "a/b"},
 	{path: "mirror recopy", json: "old --discard -o json", fails: "old"},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/cli/applycmd"
 	"github.com/raftsman/raftsman/internal/cli/backupcmd"
 	"github.com/raftsman/raftsman/internal/cli/benchcmd"
 	"github.com/raftsman/raftsman/internal/cli/clustercmd"
@@ -93,18 +94,21 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 		SilenceErrors: true,
 	}
 	cmdutil.BindProfile(root)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(explainFlag(cmd, err)) })
 	cluster := clustercmd.NewCluster()
 	cluster.AddCommand(kafkacmd.NewClusterConfig())
 	root.AddCommand(
 		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), mirrorcmd.New(), clustercmd.NewNode(), clustercmd.NewOps(),
+		applycmd.NewApply(), applycmd.NewExport(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)
+	groupByTask(root)
 	root.InitDefaultVersionFlag()
 	root.SetVersionTemplate(currentVersion().String() + "\n")
 	eachCommand(root, func(cmd *cobra.Command) {
 		flagvalue.Wrap(cmd.Flags())
+		acceptAliases(cmd)
 		explainErrors(cmd)
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", cmdutil.HelpWidth())))

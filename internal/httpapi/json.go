@@ -93,7 +93,7 @@ func explained(err error) *Error {
 		{cluster.ErrOpExists, http.StatusConflict, "choose another id, or leave it out"},
 		{cluster.ErrOpEnded, http.StatusConflict, "submit the opposite operation: undrain the node, or move the partition back"},
 		{cluster.ErrMirrorUnknown, http.StatusNotFound, "raftsman mirror status lists them"},
-		{cluster.ErrMirrorExists, http.StatusConflict, "choose another name, or use raftsman mirror update"},
+		{cluster.ErrMirrorExists, http.StatusConflict, "choose another name, or use raftsman mirror set"},
 		{cluster.ErrMirrorBusy, http.StatusConflict, "see raftsman mirror status"},
 		{cluster.ErrInvalidMirror, http.StatusBadRequest, "see raftsman mirror --help"},
 		{cluster.ErrFrozen, http.StatusServiceUnavailable, "raftsman cluster health says what to do"},

@@ -43,7 +43,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 	}
 	taken, retired, skipped := map[string]string{}, p.retired(), map[string][]string{}
 	out.accounted = map[string]bool{}
-	leaveOut := "leave the source's behind with raftsman mirror update " + p.name + " --exclude"
+	leaveOut := "leave the source's behind with raftsman mirror set " + p.name + " --exclude"
 	if p.view.SwitchLevel() != nil {
 		leaveOut = "narrow the mirror's --topics"
 	}

@@ -41,7 +41,7 @@ func TestMirrorMove(t *testing.T) {
 	}
 	app.counts.await(app.written, app.instances...)
 
-	manual.run(l.to, "raftsman mirror create kafka --from kafka-1:9092 --validate-only")
+	manual.run(l.to, "raftsman mirror create kafka --from kafka-1:9092 --dry-run")
 	manual.run(l.to, "raftsman mirror create kafka --from kafka-1:9092")
 	l.awaitGroup("count", report.GroupFollowing)
 	l.to.ends("orders")

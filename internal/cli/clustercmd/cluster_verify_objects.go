@@ -28,7 +28,7 @@ func (r *unnamedReport) unnamedTable(w io.Writer) {
 		return
 	}
 	fmt.Fprintln(w)
-	output.Heading(w, "UNNAMED OBJECT", "BYTES")
+	output.Heading(w, "UNNAMED OBJECT", output.Column("SIZE", "BYTES"))
 	for _, o := range r.Unnamed {
 		output.Cells(w, o.Name, o.Bytes)
 	}

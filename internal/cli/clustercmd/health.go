@@ -40,7 +40,7 @@ Exit codes: 0 healthy; 1 degraded: everything is served, but something needs att
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if wait < 0 || wait > 0 && view.Watch {
-				return exitcode.Invalid(errors.New("--wait takes a positive duration, and excludes --watch"))
+				return exitcode.Invalid(errors.New("--timeout and --wait take a positive duration, and exclude --watch"))
 			}
 			var r health.Report
 			return view.Run(cmd, func() (output.Frame, error) {
@@ -71,7 +71,7 @@ Exit codes: 0 healthy; 1 degraded: everything is served, but something needs att
 	}
 	to.Bind(cmd)
 	view.Bind(cmd)
-	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait until a node responds and the cluster is healthy")
+	cmdutil.BindWait(cmd, &wait, "a node responds and the cluster is healthy")
 	return cmd
 }
 

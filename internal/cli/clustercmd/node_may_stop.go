@@ -30,7 +30,7 @@ func newMayStop() *cobra.Command {
 		Long: `Exits with 0 if, without the node, each of its partitions keeps a majority and its
 min.insync.replicas in sync, and the embedded etcd keeps its quorum. Exits with 1 if
 waiting can help, and with 3 if it cannot. It reserves nothing: stop one node at a time.`,
-		Example: "  raftsman node may-stop 2 --wait 10m && systemctl restart raftsman",
+		Example: "  raftsman node may-stop 2 --timeout 10m && systemctl restart raftsman",
 		Args:    cmdutil.ExactArgs("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			node, err := nodeNumber(args[0])
@@ -52,7 +52,7 @@ waiting can help, and with 3 if it cannot. It reserves nothing: stop one node at
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait until the node may stop")
+	cmdutil.BindWait(cmd, &wait, "the node may stop")
 	cmd.Flags().BoolVar(&ignore, "ignore-permanent", false, "ignore what always needs the node, such as a topic with one or two replicas")
 	to.Bind(cmd)
 	format.Bind(cmd)

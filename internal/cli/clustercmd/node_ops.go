@@ -19,7 +19,7 @@ func newDrain() *cobra.Command {
 		Long: `Transfers every partition that the node leads to another replica, and places no new
 replicas on the node until raftsman node undrain. Its replicas stay as followers.` + opHelp,
 		Example: `  raftsman node drain 2
-  raftsman node drain 2 && raftsman node may-stop 2 --wait 10m && systemctl restart raftsman`,
+  raftsman node drain 2 && raftsman node may-stop 2 --timeout 10m && systemctl restart raftsman`,
 		Args: cmdutil.ExactArgs("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ask.warnBeforeDrain(cmd, args[0])

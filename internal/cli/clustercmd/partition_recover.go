@@ -34,6 +34,7 @@ const (
 
 // recoverFlags are the flags of partition recover.
 type recoverFlags struct {
+	dryRun    bool
 	to        cmdutil.HTTPFlags
 	destroyed []int32
 	survivor  int32
@@ -93,6 +94,7 @@ See docs/operations/recovery.md.`,
 	fs.Int32SliceVar(&f.destroyed, "destroyed", nil, "nodes whose replica is permanently lost, NODE,...; name every node that does not respond")
 	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica to recover from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: no replica is left, restart empty")
 	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask for confirmation")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the surviving replicas, and change nothing")
 	f.store.bind(cmd)
 	f.format.Bind(cmd)
 	cmd.ValidArgsFunction = f.to.CompletePartitions
@@ -119,8 +121,8 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 			return err
 		}
 	}
-	if len(f.destroyed) == 0 {
-		if err := output.Render(cmd, f.format, r, r.table); err != nil {
+	if len(f.destroyed) == 0 || f.dryRun {
+		if err := output.Render(cmd, f.format, r, r.table); err != nil || f.dryRun {
 			return err
 		}
 		var missing []string

@@ -58,7 +58,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 	from := make(Origins)
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" || IsProfileFlag(f.Name) || slices.Contains(skip, f.Name) {
+		if f.Name == "help" || IsProfileFlag(f.Name) || isShortcut(f) || slices.Contains(skip, f.Name) {
 			return
 		}
 		names = append(names, f.Name)

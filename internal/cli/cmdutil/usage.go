@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/suggest"
 )
 
-var verbAliases = map[string][]string{"list": {"ls"}, "delete": {"rm"}}
+var verbAliases = map[string][]string{"list": {"ls"}, "delete": {"rm"}, "set": {"alter", "update"}}
 
 // Group is a noun; it needs a verb.
 func Group(use, short string, verbs ...*cobra.Command) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
@@ -25,7 +26,7 @@ type configAltered struct {
 }
 
 func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, error), cmd *cobra.Command) *cobra.Command {
-	validateOnly := cmd.Flags().Bool("validate-only", false, "validate the request and change nothing")
+	validateOnly := cmd.Flags().Bool("dry-run", false, "validate the request and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		resource, settings := c.resource(args)
 		if len(settings) == 0 {
@@ -39,12 +40,12 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 			return err
 		}
 		return c.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
-			if c.ofGroup {
+			if c.kind == kmsg.ConfigResourceTypeGroupConfig {
 				groups := groupsToSuggest(ctx, adm)
 				if meant := suggest.Misspelt(resource.Name, groups); meant != "" && !slices.Contains(groups, resource.Name) {
 					output.Warnf(cmd.ErrOrStderr(), "group %q does not exist yet; did you mean %q?", resource.Name, meant)
 				}
-			} else if _, err := c.nodes(ctx, cmd, adm); err != nil {
+			} else if _, err := c.locate(ctx, cmd, adm, resource.Name); err != nil {
 				return err
 			}
 			if err := resource.Alter(ctx, client, values, *validateOnly); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
-// configRow is a setting of a group, or of the nodes that agree on it.
+// configRow is a setting of a topic or a group, or of the nodes that agree on it.
 type configRow struct {
 	Name     string  `json:"name"`
 	Value    string  `json:"value"`
@@ -32,14 +32,12 @@ type configRow struct {
 const defaultSource = "default"
 
 var sourceNames = map[config.Source]string{
-	config.DynamicGroup: "group", config.DynamicBroker: "node", config.DynamicDefaultBroker: "cluster", config.StaticBroker: "flag",
+	config.DynamicTopic: "topic", config.DynamicGroup: "group", config.DynamicBroker: "node", config.DynamicDefaultBroker: "cluster", config.StaticBroker: "flag",
 }
 
 func (c *configFlags) getCommand(cmd *cobra.Command) *cobra.Command {
-	all := c.ofGroup
-	if !c.ofGroup {
-		cmd.Flags().BoolVar(&all, "all", false, "also show the settings that are at their default or read-only")
-	}
+	var all bool
+	cmd.Flags().BoolVar(&all, "all", !c.ofBrokers(), "also show the settings that are at their default or read-only")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		resource, names := c.resource(args)
 		if err := c.checkNames(names); err != nil {
@@ -47,10 +45,10 @@ func (c *configFlags) getCommand(cmd *cobra.Command) *cobra.Command {
 		}
 		return c.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
 			var rows []configRow
-			nodes, err := c.nodes(ctx, cmd, adm)
+			nodes, err := c.locate(ctx, cmd, adm, resource.Name)
 			switch {
 			case err != nil:
-			case c.ofGroup:
+			case !c.ofBrokers():
 				rows, err = configRows(ctx, client, resource, names)
 			default:
 				rows, err = brokerRows(ctx, client, nodes, names)
@@ -104,10 +102,10 @@ func brokerRows(ctx context.Context, client *kgo.Client, nodes []int32, names []
 }
 
 func (c *configFlags) table(w io.Writer, rows []configRow) {
-	if c.ofGroup {
-		output.Heading(w, "NAME", "VALUE", "SOURCE")
+	if !c.ofBrokers() {
+		output.Heading(w, output.Column("SETTING", "NAME"), "VALUE", "SOURCE")
 	} else {
-		output.Heading(w, "NAME", "VALUE", "SOURCE", "NODES")
+		output.Heading(w, output.Column("SETTING", "NAME"), "VALUE", "SOURCE", "NODES")
 	}
 	for _, r := range rows {
 		if unit := config.WithUnit(r.Name, r.Value); unit != "" {
@@ -117,7 +115,7 @@ func (c *configFlags) table(w io.Writer, rows []configRow) {
 			r.Source += " (read-only)"
 		}
 		cells := []any{r.Name, output.OrDash(r.Value), r.Source}
-		if !c.ofGroup {
+		if c.ofBrokers() {
 			cells = append(cells, output.Numbers(r.Nodes))
 		}
 		output.Cells(w, cells...)

@@ -114,6 +114,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.StringVar(&c.shareGroup, "share-group", "", "read as a member of this share group")
 	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
 	f.BoolVar(&c.decode, "decode", false, "show keys and values that have a schema as JSON; --schema-registry implies it")
+	cmdutil.Shortcut(f, "from-beginning", "offset", "start")
 	cmdutil.BindRegistry(f, &c.registry)
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		switch name { // what they were called

@@ -111,9 +111,9 @@ func (d *groupDescription) table(w io.Writer) {
 
 func (d *groupDescription) memberTable(w io.Writer) {
 	if d.GroupType != clientutil.Consumer {
-		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
+		output.Heading(w, "MEMBER", "INSTANCE", output.Column("CLIENT-ID", "CLIENT"), "HOST", "ASSIGNED")
 	} else {
-		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED", "TARGET", "PROTOCOL")
+		output.Heading(w, "MEMBER", "INSTANCE", output.Column("CLIENT-ID", "CLIENT"), "HOST", "ASSIGNED", "TARGET", "PROTOCOL")
 	}
 	for _, m := range d.Members {
 		cells := []any{m.ID, output.OrDash(m.Instance), output.OrDash(m.Client), m.Host, partitionsText(m.Assigned)}

@@ -82,7 +82,7 @@ concurrent run can append it twice.`,
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&opts.Execute, "execute", false, "apply the changes instead of only showing them")
+	cmdutil.BindExecute(cmd, &opts.Execute)
 	f.StringArrayVar(&topics, "topic", nil, "only the jobs of this topic, TOPIC[:PARTITION,...]; may be repeated")
 	f.StringVar(&opts.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this topic instead of the group's current one")
 	f.BoolVar(&opts.AppendMissing, "append-missing", false, "if a record is gone, append its letter's copy to the topic, where all readers see it")

@@ -92,7 +92,7 @@ with new delivery counts.`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", clientutil.WhereHelp+" (required)")
 	f.StringArrayVar(&topics, "topic", nil, "only this topic, TOPIC[:PARTITION,...]; may be repeated")
-	f.BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
+	cmdutil.BindExecute(cmd, &execute)
 	f.BoolVar(&create, "create", false, "do not warn if a new group's name looks like a misspelling of another's")
 	f.BoolVar(&share, "share", false, "if the group does not exist, create a share group instead of a consumer group")
 	if err := cmd.MarkFlagRequired("to"); err != nil {

@@ -94,7 +94,7 @@ func (p *produceFlags) limitOf(ctx context.Context, adm *kadm.Client, in *input)
 	for _, c := range configs {
 		n, _ := strconv.Atoi(c.MaybeValue())
 		if c.Key == "max.message.bytes" && (p.batchBytes == 0 || n < flag.bytes && p.compression == "none") {
-			return sizeLimit{min(max(n, 1<<10), MaxLine), fmt.Sprintf("raise the topic's limit: raftsman topic alter --config max.message.bytes=SIZE %s", suggest.Operand(in.topic))}
+			return sizeLimit{min(max(n, 1<<10), MaxLine), fmt.Sprintf("raise the topic's limit: raftsman topic set --config max.message.bytes=SIZE %s", suggest.Operand(in.topic))}
 		}
 	}
 	return flag

@@ -35,7 +35,7 @@ type topicInfo struct {
 }
 
 func NewTopic() *cobra.Command {
-	return cmdutil.Group("topic", "Create, describe, alter and delete topics", newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicTrim(), newTopicDelete())
+	return cmdutil.Group("topic", "Create, describe, change and delete topics", newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicConfig(), newTopicTrim(), newTopicDelete())
 }
 
 // topicRequests counts the requests to create or delete a topic. The client asks again
@@ -119,7 +119,7 @@ func newTopicList() *cobra.Command {
 }
 
 func topicTable(w io.Writer, topics []topicInfo) {
-	output.Heading(w, "NAME", "PARTITIONS", "REPLICAS", "LEADERLESS", "UNDER-REPLICATED")
+	output.Heading(w, output.Column("TOPIC", "NAME"), "PARTITIONS", "REPLICAS", "LEADERLESS", "UNDER-REPLICATED")
 	for _, t := range topics {
 		output.Cells(w, t.Name, t.Partitions, t.ReplicationFactor, t.Leaderless, t.UnderReplicated)
 	}

@@ -33,15 +33,15 @@ func newTopicAlter() *cobra.Command {
 		format     output.Format
 	)
 	cmd := &cobra.Command{
-		Use:   "alter NAME...",
+		Use:   "set NAME...",
 		Short: "Change a topic's settings, its partitions or its replicas",
 		Long: `Changes the named settings and leaves the others. Settings take effect at once. A deleted
 setting falls back to the nodes' value or to its default. A change of the replication
 factor is an operation: the command waits for it until --timeout, after which the
 operation continues and the exit code is 5.` + choiceHelp,
-		Example: `  raftsman topic alter orders --config retention.ms=1d --delete-config max.message.bytes
-  raftsman topic alter orders --partitions 24
-  raftsman topic alter orders --replication-factor 3`,
+		Example: `  raftsman topic set orders --config retention.ms=1d --delete-config max.message.bytes
+  raftsman topic set orders --partitions 24
+  raftsman topic set orders --replication-factor 3`,
 		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes, err := topicChanges(set, unset)
@@ -92,7 +92,7 @@ operation continues and the exit code is 5.` + choiceHelp,
 	f.Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
 	f.Int16VarP(&factor, "replication-factor", "r", 0, "the new number of replicas of each partition")
 	f.DurationVar(&timeout, "timeout", cmdutil.AdminTimeout, "how long to wait for each topic's new replication factor; 0: no limit")
-	f.BoolVar(&check, "validate-only", false, "validate the request and change nothing")
+	f.BoolVar(&check, "dry-run", false, "validate the request and change nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))
 	choice.bind(cmd, &kafka)
@@ -110,7 +110,7 @@ func nearSetting(settings []string) (hint string) {
 	return hint
 }
 
-// topicAltered is what topic alter shows.
+// topicAltered is what topic set shows.
 type topicAltered struct {
 	Name    string `json:"name"`
 	Altered bool   `json:"altered"` // false: it was only checked

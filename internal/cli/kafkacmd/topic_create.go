@@ -55,7 +55,7 @@ func newTopicCreate() *cobra.Command {
 	f.Int16VarP(&c.replicas, "replication-factor", "r", -1, "replicas of each partition; -1: the cluster's default")
 	f.StringArrayVarP(&c.configs, "config", "c", nil, "a setting of the topic, NAME=VALUE, with a unit if you like; may be repeated")
 	f.BoolVar(&c.tolerant, "if-not-exists", false, "succeed if the topic already exists")
-	f.BoolVar(&c.check, "validate-only", false, "validate the request and create nothing")
+	f.BoolVar(&c.check, "dry-run", false, "validate the request and create nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	c.kafka.Bind(cmd)

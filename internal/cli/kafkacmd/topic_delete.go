@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -20,16 +21,23 @@ func newTopicDelete() *cobra.Command {
 		choice  topicChoice
 		confirm cmdutil.Confirmation
 		format  output.Format
+		dryRun  bool
 	)
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete topics and all their records",
 		Long:  "Deletes topics. Typed at a terminal, it asks first." + choiceHelp,
 		Example: `  raftsman topic delete orders
+  raftsman topic delete 'test-*' --if-exists --dry-run
   raftsman topic delete 'test-*' --if-exists --yes`,
 		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			names, err := choice.resolve(cmd, &kafka, args)
+			if err == nil && dryRun {
+				return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (deletionPreview, error) {
+					return previewDeletion(ctx, call, choice.tolerant)
+				})
+			}
 			if err == nil && len(names) > 0 {
 				err = confirm.Confirm(cmd, fmt.Sprintf("Delete %s with all records?", topicsText(names)))
 			}
@@ -55,6 +63,7 @@ func newTopicDelete() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&choice.tolerant, "if-exists", false, "succeed if there is no such topic")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted, and delete nothing")
 	choice.bind(cmd, &kafka)
 	confirm.Bind(cmd)
 	kafka.Bind(cmd)
@@ -73,5 +82,35 @@ func (d deleted) table(w io.Writer) {
 		fmt.Fprintf(w, "deleted %s\n", textio.Printable(d.Name))
 	} else {
 		fmt.Fprintf(w, "%s does not exist\n", textio.Printable(d.Name))
+	}
+}
+
+// deletionPreview is what topic delete --dry-run shows.
+type deletionPreview struct {
+	deleted
+	WouldDelete bool `json:"would_delete"`
+	Partitions  int  `json:"partitions"`
+}
+
+func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deletionPreview, error) {
+	preview := deletionPreview{deleted: deleted{Name: call.name}}
+	t, err := cmdutil.TopicMetadata(ctx, call.adm, call.name)
+	switch {
+	case tolerant && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+		return preview, nil
+	case err != nil:
+		return preview, err
+	case t.IsInternal:
+		return preview, exitcode.Refusef("topic %q is internal, and cannot be deleted", call.name)
+	}
+	preview.WouldDelete, preview.Partitions = true, len(t.Partitions)
+	return preview, nil
+}
+
+func (d deletionPreview) table(w io.Writer) {
+	if d.WouldDelete {
+		fmt.Fprintf(w, "would delete %s with %s\n", d.Name, output.Plural(d.Partitions, "partition", "partitions"))
+	} else {
+		d.deleted.table(w)
 	}
 }

@@ -184,7 +184,7 @@ func (d *topicDescription) table(w io.Writer) {
 	if d.Mirrored {
 		output.Cells(w, "mirrored", "read-only until promoted", "(see raftsman mirror status)")
 	}
-	columns := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
+	columns := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", output.Column("IN SYNC", "ISR"), "START", "END"}
 	if t := d.Tiers; t != nil {
 		columns = append(columns, "LOCAL-START", "LOCAL", "REMOTE", "UPLOAD-LAG")
 		output.Cells(w, "local size", health.Size(t.LocalBytes))

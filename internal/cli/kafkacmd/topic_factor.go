@@ -48,6 +48,6 @@ func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int
 // warnOfPairs says what two replicas mean.
 func warnOfPairs(cmd *cobra.Command, topic string, factor int) {
 	if factor == 2 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: a majority of two replicas is both, so %s takes no records while either node is down, also for a restart; use three: raftsman topic alter %[1]s --replication-factor 3\n", topic)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: a majority of two replicas is both, so %s takes no records while either node is down, also for a restart; use three: raftsman topic set %[1]s --replication-factor 3\n", topic)
 	}
 }

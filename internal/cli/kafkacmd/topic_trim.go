@@ -41,14 +41,14 @@ func newTopicTrim() *cobra.Command {
 		Short: "Delete a topic's oldest records",
 		Long:  "Permanently deletes the records before an offset or a time. The others keep their offsets.\nTyped at a terminal, it asks first.",
 		Example: `  raftsman topic trim orders --before @-7d
-  raftsman topic trim orders --before 4200 --partition 3 --validate-only`,
+  raftsman topic trim orders --before 4200 --partition 3 --dry-run`,
 		Args: cmdutil.ExactArgs("NAME"), ValidArgsFunction: t.kafka.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return t.run(cmd, args[0]) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&t.before, "before", "", "the first record to keep: "+clientutil.WhereHelp+" (required)")
 	f.Int32SliceVarP(&t.partitions, "partition", "p", nil, "partitions to trim, N,... (default: all)")
-	f.BoolVar(&t.check, "validate-only", false, "show what would be deleted, and delete nothing")
+	f.BoolVar(&t.check, "dry-run", false, "show what would be deleted, and delete nothing")
 	cmdutil.CompleteFlag(cmd, "before", completeWhere)
 	t.confirm.Bind(cmd)
 	t.kafka.Bind(cmd)

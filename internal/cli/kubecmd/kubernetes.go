@@ -38,7 +38,7 @@ func New(execute Execute) *cobra.Command {
 
 func (p *pod) command() *cobra.Command {
 	return cmdutil.Group("kubernetes", "Run the steps of the Helm chart, inside a pod",
-		p.newCreateSecret(), p.newPublishCA(), p.newResize(), p.newWriteRack())
+		p.newApply(), p.newCreateSecret(), p.newPublishCA(), p.newResize(), p.newWriteRack())
 }
 
 // retry calls try until it succeeds or the timeout expires, and prints each new error.

@@ -32,16 +32,16 @@ transactions. The source is never written to. The local topics are read-only unt
 raftsman mirror promote.
 
 A node first checks the source. The mirror is refused if a node cannot log in there, or if
-the source is too old or is this cluster. --validate-only stops after that check, and shows
+the source is too old or is this cluster. --dry-run stops after that check, and shows
 the disk space that is needed and what will not carry over. It exits with 3 if any finding
 is an error.`,
-		Example: `  raftsman mirror create old --from kafka-1:9092 --validate-only
+		Example: `  raftsman mirror create old --from kafka-1:9092 --dry-run
   raftsman mirror create old --from kafka-1:9093 --credentials old --topics 'orders-*' --acls`,
 		Args: oneName, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error { return d.create(cmd, args[0], validateOnly) },
 	}
 	d.bind(cmd)
-	cmd.Flags().BoolVar(&validateOnly, "validate-only", false, "report what would be copied and what would not, and change nothing")
+	cmd.Flags().BoolVar(&validateOnly, "dry-run", false, "report what would be copied and what would not, and change nothing")
 	return cmd
 }
 
@@ -68,7 +68,7 @@ func (d *definition) create(cmd *cobra.Command, name string, validateOnly bool) 
 		return exitcode.With(exitcode.Refused, nil)
 	}
 	important := slices.DeleteFunc(plan.Findings, func(f report.Finding) bool { return f.Severity == report.Note })
-	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { findingLines(w, important, "--validate-only -o json") }); err != nil {
+	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { findingLines(w, important, "--dry-run -o json") }); err != nil {
 		return err
 	}
 	if !plan.Feasible {

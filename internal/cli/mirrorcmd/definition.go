@@ -88,14 +88,14 @@ func newUpdate() *cobra.Command {
 		unset []string
 	)
 	cmd := &cobra.Command{
-		Use:   "update NAME",
+		Use:   "set NAME",
 		Short: "Change a mirror's addresses, topics, credentials or rate",
 		Long: `Changes only what the flags name. --from, --topics and --exclude replace their lists, and
 --exclude '' excludes nothing. A topic that is already mirrored is copied until you delete it
 here. New addresses must belong to the same source cluster. Check the result with
 raftsman mirror status.`,
-		Example: `  raftsman mirror update old --rate 50MiB
-  raftsman mirror update old --topics 'orders-*,payments' --acls=false`,
+		Example: `  raftsman mirror set old --rate 50MiB
+  raftsman mirror set old --topics 'orders-*,payments' --acls=false`,
 		Args: oneName, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := d.changes(cmd)
@@ -106,7 +106,7 @@ raftsman mirror status.`,
 				u.Config[name] = nil
 			}
 			if encoded, _ := json.Marshal(u); string(encoded) == "{}" {
-				return exitcode.Invalid(errors.New("no flag says what to change; see raftsman mirror update --help"))
+				return exitcode.Invalid(errors.New("no flag says what to change; see raftsman mirror set --help"))
 			}
 			return d.to.change(cmd, d.format, "/"+args[0]+"/update", u)
 		},

@@ -81,12 +81,17 @@ func Cells(w io.Writer, values ...any) {
 
 // Heading writes the names of a table's columns.
 func Heading(w io.Writer, names ...string) {
-	values := make([]any, len(names))
+	texts := make([]string, len(names))
 	for i, n := range names {
-		values[i] = bold(n)
+		texts[i] = bold(n).String()
 	}
-	Cells(w, values...)
+	fmt.Fprintln(w, strings.Join(texts, "\t"))
 }
+
+// Column is a name for Heading. A pipe or a file gets the released name, which scripts may look for.
+func Column(name, released string) string { return "\x00" + name + "\x00" + released + "\x00" }
+
+var twoNames = regexp.MustCompile("\x00(.*?)\x00(.*?)\x00")
 
 // columnGap lies between two columns; no column is made narrower than
 // narrowColumn.
@@ -100,6 +105,11 @@ const (
 // are wider than the screen have their widest columns narrowed: what is in them
 // goes on in further lines, nothing is cut off.
 func (s screen) layout(text string) string {
+	name := "$2"
+	if s.Terminal {
+		name = "$1"
+	}
+	text = twoNames.ReplaceAllString(text, name)
 	if !s.colour {
 		text = colours.ReplaceAllString(text, "")
 	}

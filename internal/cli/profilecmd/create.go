@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -34,20 +35,25 @@ copy them. Flags take precedence over the settings in --from-file.`,
   raftsman profile create prod --from-file ./client/profile.yaml
   raftsman profile create prod -b 10.1.0.1:9092 --ca ca.pem --user alice --password-stdin < password.txt`,
 		Args: cmdutil.ExactArgs("NAME"), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.save(cmd, args[0]); err != nil {
-				return exitcode.Invalid(err)
-			}
-			s := describe(args[0])
-			return output.Render(cmd, c.format, s, func(w io.Writer) {
-				if s.Current {
-					fmt.Fprintf(w, "saved profile %s, which is the current one\n", s.Name)
-				} else {
-					fmt.Fprintf(w, "saved profile %s; give --profile %[1]s, or run raftsman profile use %[1]s\n", s.Name)
-				}
-			})
-		},
 	}
+	cmd.Flags().StringVar(&c.from, "from-file", "", "profile.yaml to start from, such as the one that a secured cluster writes")
+	return c.bind(cmd)
+}
+
+func newImport() *cobra.Command {
+	return new(createFlags).bind(&cobra.Command{
+		Use:   "import NAME FILE",
+		Short: "Save a profile from the properties file of a Java or librdkafka client",
+		Long: `Takes the addresses, the TLS settings and the login from a client's properties file, and warns
+of those that it cannot use. Certificates must be PEM files. Flags take precedence over the file.`,
+		Example: `  raftsman profile import prod client.properties --use
+  raftsman profile import prod client.properties --ca ca.pem   # instead of a JKS trust store`,
+		Args: cmdutil.ExactArgs("NAME", "FILE"),
+	})
+}
+
+func (c *createFlags) bind(cmd *cobra.Command) *cobra.Command {
+	cmd.RunE = c.run
 	f, p := cmd.Flags(), &c.given
 	f.StringSliceVarP((*[]string)(&p.Brokers), "brokers", "b", nil, "Kafka addresses of one or more nodes, HOST:PORT,...")
 	f.StringSliceVar((*[]string)(&p.HTTP), "http", nil, "HTTP addresses of one or more nodes, HOST:PORT,...")
@@ -60,7 +66,6 @@ copy them. Flags take precedence over the settings in --from-file.`,
 	f.StringVar(&p.PasswordFile, "password-file", "", "file with the user's password")
 	f.StringVar(&p.TokenFile, "token-file", "", "file with an OAuth token, which is read at each login")
 	f.BoolVar(&c.fromStdin, "password-stdin", false, "read the password from standard input, and keep it in the profile")
-	f.StringVar(&c.from, "from-file", "", "profile.yaml to start from, such as the one that a secured cluster writes")
 	f.BoolVar(&c.use, "use", false, "make it the current profile")
 	f.BoolVar(&c.over, "force", false, "replace a profile of that name")
 	cmdutil.BindRegistry(f, &c.registry)
@@ -68,12 +73,26 @@ copy them. Flags take precedence over the settings in --from-file.`,
 	return cmd
 }
 
-func (c *createFlags) save(cmd *cobra.Command, name string) error {
+func (c *createFlags) run(cmd *cobra.Command, args []string) error {
+	if err := c.save(cmd, args[0], args[1:]); err != nil {
+		return exitcode.Invalid(err)
+	}
+	s := describe(args[0])
+	return output.Render(cmd, c.format, s, func(w io.Writer) {
+		if s.Current {
+			fmt.Fprintf(w, "saved profile %s, which is the current one\n", s.Name)
+		} else {
+			fmt.Fprintf(w, "saved profile %s; give --profile %[1]s, or run raftsman profile use %[1]s\n", s.Name)
+		}
+	})
+}
+
+func (c *createFlags) save(cmd *cobra.Command, name string, imported []string) error {
 	store := profile.UserStore()
 	if _, err := store.Find(name); err == nil && !c.over {
 		return fmt.Errorf("profile %q exists; --force replaces it", name)
 	}
-	p, err := c.build(cmd)
+	p, err := c.build(cmd, imported)
 	if err != nil {
 		return err
 	}
@@ -83,7 +102,16 @@ func (c *createFlags) save(cmd *cobra.Command, name string) error {
 	return store.Use(name)
 }
 
-func (c *createFlags) build(cmd *cobra.Command) (p profile.Profile, err error) {
+func (c *createFlags) build(cmd *cobra.Command, imported []string) (p profile.Profile, err error) {
+	if len(imported) > 0 {
+		var ignored []string
+		if p, ignored, err = profile.Import(imported[0], &c.given); err != nil {
+			return p, err
+		}
+		if len(ignored) > 0 {
+			output.Warnf(cmd.ErrOrStderr(), "the profile does not use %s", strings.Join(ignored, ", "))
+		}
+	}
 	if c.from != "" {
 		if p, err = profile.Read(c.from); err != nil {
 			return p, fmt.Errorf("--from-file: %w", err)

@@ -19,7 +19,7 @@ import (
 
 // New returns raftsman profile.
 func New() *cobra.Command {
-	cmd := cmdutil.Group("profile", "Keep the addresses and credentials of clusters under names", newCreate(), newList(), newDescribe(), newUse(), newDelete())
+	cmd := cmdutil.Group("profile", "Keep the addresses and credentials of clusters under names", newCreate(), newImport(), newList(), newDescribe(), newUse(), newDelete())
 	cmd.Long = `A profile holds a cluster's addresses and credentials. Profiles are files in
 ~/.config/raftsman/profiles, or below XDG_CONFIG_HOME.
 
@@ -86,7 +86,7 @@ func newList() *cobra.Command {
 				all = append(all, describe(name))
 			}
 			return output.Render(cmd, format, all, func(w io.Writer) {
-				output.Heading(w, "NAME", "CURRENT", "ADDRESSES", "TLS", "LOGIN")
+				output.Heading(w, output.Column("PROFILE", "NAME"), "CURRENT", "ADDRESSES", "TLS", "LOGIN")
 				for _, s := range all {
 					addresses := any(strings.Join(slices.Concat(s.Brokers, s.HTTP), ","))
 					if s.Problem != "" {

@@ -1,6 +1,7 @@
 package securitycmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 		}
 		acls = slices.Compact(slices.SortedFunc(slices.Values(acls), auth.ACL.Compare))
 		return output.Render(cmd, format, output.ListOf(acls), func(w io.Writer) {
-			output.Heading(w, "PERMISSION", "PRINCIPAL", "HOST", "OPERATION", "TYPE", "NAME", "PATTERN")
+			output.Heading(w, "PERMISSION", "PRINCIPAL", "HOST", "OPERATION", "TYPE", output.Column("RESOURCE", "NAME"), "PATTERN")
 			for _, a := range acls {
 				output.Cells(w, a.Permission.String(), a.Principal, a.Host, a.Operation.String(), a.Type.String(), a.Name, a.Pattern.String())
 			}
@@ -103,22 +104,12 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 }
 
 func createACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []auth.ACL, err error) {
-	req := kmsg.NewPtrCreateACLsRequest()
 	for _, w := range f.filters() {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: w.ResourceType, ResourceName: *w.ResourceName, ResourcePatternType: w.ResourcePatternType,
-			Principal: *w.Principal, Host: *w.Host, Operation: w.Operation, PermissionType: w.PermissionType,
-		})
 		acls = append(acls, aclOf(w.ResourceType, *w.ResourceName, w.ResourcePatternType, *w.Principal, *w.Host, w.Operation, w.PermissionType))
 	}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
+	results, err := clientutil.CreateACLs(ctx, client, acls)
+	if err = cmp.Or(append(results, err)...); err != nil {
 		return nil, fmt.Errorf("create ACLs: %w", err)
-	}
-	for _, r := range resp.Results {
-		if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, fmt.Errorf("create ACLs: %w", err)
-		}
 	}
 	return acls, nil
 }
@@ -132,21 +123,14 @@ func aclOf(kind kmsg.ACLResourceType, name string, pattern kmsg.ACLResourcePatte
 
 func listACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []auth.ACL, err error) {
 	for _, w := range f.filters() {
-		resp, err := (&kmsg.DescribeACLsRequest{
+		found, err := clientutil.ListACLs(ctx, client, &kmsg.DescribeACLsRequest{
 			ResourceType: w.ResourceType, ResourceName: w.ResourceName, ResourcePatternType: w.ResourcePatternType,
 			Principal: w.Principal, Host: w.Host, Operation: w.Operation, PermissionType: w.PermissionType,
-		}).RequestWith(ctx, client)
-		if err == nil {
-			err = clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
-		}
+		})
 		if err != nil {
 			return nil, fmt.Errorf("list ACLs: %w", err)
 		}
-		for _, r := range resp.Resources {
-			for _, a := range r.ACLs {
-				acls = append(acls, aclOf(r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
-			}
-		}
+		acls = append(acls, found...)
 	}
 	return acls, nil
 }

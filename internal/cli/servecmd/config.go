@@ -23,7 +23,7 @@ type setting struct {
 }
 
 func NewConfig() *cobra.Command {
-	return cmdutil.Group("config", "Inspect the configuration", newConfigPrint())
+	return cmdutil.Group("config", "Print and check a node's settings", newConfigPrint(), newConfigCheck())
 }
 
 func newConfigPrint() *cobra.Command {
@@ -50,7 +50,7 @@ Passwords are not printed.`,
 			}
 			settings := settingsOf(cmd.Flags(), from)
 			return output.Render(cmd, format, settings, func(w io.Writer) {
-				output.Heading(w, "SETTING", "VALUE", "FROM")
+				output.Heading(w, "SETTING", "VALUE", output.Column("SOURCE", "FROM"))
 				for _, s := range settings {
 					text, ok := s.Value.(string)
 					if !ok {

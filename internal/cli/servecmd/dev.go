@@ -24,8 +24,9 @@ func NewDev() *cobra.Command {
 are created when a client asks for them. Prints one line when it is ready.
 
 It also takes the settings of raftsman serve, such as --default-partitions, as flags, from
---config or from the environment. It sets node ids, etcd and discovery itself. Variables for
-directories, addresses and security may belong to a real node, so it ignores them with a warning.
+--config or from the environment, and names each variable that it applies. It sets node ids,
+etcd and discovery itself. Variables for directories, addresses and security may belong to a
+real node, so it ignores them with a warning.
 
 With --secure it creates a CA, certificates and the user admin, and secures every port. The
 directory client in --data-dir gets ca.pem, profile.yaml for raftsman, librdkafka.conf for

@@ -109,6 +109,11 @@ func (d *devFlags) load(stderr io.Writer) (opts localcluster.Options, err error)
 		_, err := d.options()
 		return err
 	})
+	for _, s := range settingsOf(d.settings, layers.From) {
+		if strings.HasPrefix(s.Origin, "environment ") {
+			fmt.Fprintf(stderr, "%s sets --%s\n", s.Origin, s.Name)
+		}
+	}
 	opts, err = d.options()
 	return opts, cmdutil.Explain(err, layers.From)
 }

@@ -45,6 +45,9 @@ func TestDevLayersSettings(t *testing.T) {
 	if c := opts.Config; err != nil || opts.Nodes != 2 || c.Rack != "flag" || c.DefaultPartitions != 6 || c.SegmentBytes != 1<<20 || !c.Security.Enabled {
 		t.Errorf("got %+v, %v", opts, err)
 	}
+	if !strings.Contains(warnings, "environment RAFTSMAN_DEFAULT_PARTITIONS sets --default-partitions") || strings.Contains(warnings, "RAFTSMAN_RACK") {
+		t.Errorf("want exactly the applied variable in %q", warnings)
+	}
 	if d.node.cfg.DataDir != "" || !strings.Contains(warnings, "line 4: data-dir is ignored") {
 		t.Errorf("directory %q, warnings %q", d.node.cfg.DataDir, warnings)
 	}

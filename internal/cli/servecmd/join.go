@@ -138,6 +138,10 @@ func (w *joinFlags) secret() ([]byte, error) {
 	return secret, nil
 }
 
+func (n *nodeFlags) findsCluster() bool {
+	return n.join.used(n.from, n.cfg.DataDir) || n.security.joins()
+}
+
 // serveFound finds or makes the cluster, and serves in it.
 func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err error) {
 	if err := n.cfg.Validate(); err != nil {

@@ -294,7 +294,7 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 			useHugePages(cmd.Context())
 			relaxTimers()
 			limitHeap(flags.cfg.MemoryLimit)
-			if flags.join.used(from, flags.cfg.DataDir) || flags.security.joins() {
+			if flags.findsCluster() {
 				return cmdutil.Explain(flags.serveFound(cmd.Context(), from), from)
 			}
 			return cmdutil.Explain(flags.serve(cmd.Context()), from)

@@ -103,7 +103,7 @@ func fragile(in *Input) (found []Finding) {
 		{single, "%s with one replica (%s): partitions stop while their node is down, and are lost with its disk"},
 	} {
 		if topics := slices.Compact(g.topics); len(topics) > 0 {
-			do := "raftsman topic alter " + topics[0] + " --replication-factor 3"
+			do := "raftsman topic set " + topics[0] + " --replication-factor 3"
 			if len(in.Nodes) < 3 {
 				do = "add a third node, and then: " + do
 			}

@@ -28,7 +28,7 @@ var (
 	// A topic's name that is a plain word or number counts only in these places, so that a topic
 	// named "disk" neither garbles the other findings nor shows through them.
 	plainWord  = regexp.MustCompile(`^([a-z]+|\d+)$`)
-	beforeName = regexp.MustCompile(`(["']|(topic( alter| delete| describe| trim| partition)?|change of|: blocked) |factor of ([\w.-]+, )*)$`)
+	beforeName = regexp.MustCompile(`(["']|(topic( alter| set| delete| describe| trim| partition)?|change of|: blocked) |factor of ([\w.-]+, )*)$`)
 	afterName  = regexp.MustCompile(`^/-?\d`)
 	beforeItem = regexp.MustCompile(`(\(|, )$`)
 	nameSuffix = regexp.MustCompile(`-\d+$`)

@@ -40,7 +40,7 @@ func TestMask(t *testing.T) {
 		}
 	}
 	f(m.Text("pay.eu/0, open/1, open-pay.eu/2, gone/3"), "?/0, open/1, open-pay.eu/2, ?/3")
-	f(m.Text("check the disk, then (disk, open): raftsman topic alter disk"), "check the disk, then (?, open): raftsman topic alter ?")
+	f(m.Text("check the disk, then (disk, open): raftsman topic set disk"), "check the disk, then (?, open): raftsman topic set ?")
 	f(m.Text("remove /x/pay.eu-3/1.log of topic gone."), "remove /x/?-3/1.log of topic ?.")
 	f(m.Text("node 1: open /disk/1/7: the disk is full: blocked disk: change of disk"), "node 1: open /disk/1/7: the disk is full: blocked ?: change of ?")
 	f(m.Text("the replication factor of disk, open, gone exceeds 1 node"), "the replication factor of ?, open, ? exceeds 1 node")

@@ -117,7 +117,7 @@ func (in *Input) checkShrink(size int32, desired map[int32]string) error {
 	case len(tooWide) > 0:
 		return &ResizeError{
 			Obstacle{fmt.Sprintf("the replication factor of %s exceeds the %s that would remain in service", some(slices.Compact(tooWide)), plural(remaining, "node")), true},
-			fmt.Sprintf("keep %d nodes that are not drained, or first run: raftsman topic alter TOPIC --replication-factor %d", need, remaining),
+			fmt.Sprintf("keep %d nodes that are not drained, or first run: raftsman topic set TOPIC --replication-factor %d", need, remaining),
 		}
 	case ready < need:
 		return &ResizeError{

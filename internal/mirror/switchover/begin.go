@@ -59,7 +59,7 @@ func (d *Driver) begin(ctx context.Context) (s cluster.Switch, err error) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(d.target.Held)) {
 		if m.Matches(topic) {
-			return s, refusef("topic %s belongs to mirror %s, so a switch back could not seal it: leave that mirror's topics out with raftsman mirror update %s --exclude",
+			return s, refusef("topic %s belongs to mirror %s, so a switch back could not seal it: leave that mirror's topics out with raftsman mirror set %s --exclude",
 				topic, d.target.Held[topic].Name, d.Name)
 		}
 	}

@@ -169,7 +169,7 @@ func TestReplicationFactorChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.write(t, "numbers", 0, 10, 1)
-	c.awaitFinding(t, 1, "topics-not-redundant", "topic alter numbers --replication-factor 3")
+	c.awaitFinding(t, 1, "topics-not-redundant", "topic set numbers --replication-factor 3")
 	for _, bad := range []string{"4", "0", "three"} {
 		if err := set(t.Context(), adm, "numbers", "replication.factor", bad); !errors.Is(err, kerr.InvalidReplicationFactor) {
 			t.Errorf("factor %s: %v", bad, err)
