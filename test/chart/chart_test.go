@@ -30,7 +30,7 @@ const (
 var helm = cmp.Or(os.Getenv("HELM"), "helm")
 
 // allFeatures makes the chart render every resource.
-var allFeatures = []string{"--values=testdata/gateway.yaml", "--set=racks.enabled=true"}
+var allFeatures = []string{"--values=testdata/gateway.yaml", "--values=testdata/apply.yaml", "--set=racks.enabled=true"}
 
 func run(t *testing.T, program string, args ...string) []byte {
 	t.Helper()
@@ -96,7 +96,7 @@ func TestVariantsLintAndTheirFlagsParse(t *testing.T) {
 						args = append(args, variables.Replace(arg.(string)))
 					}
 					// With --help, the binary parses every flag and runs nothing.
-					if help := run(t, raftsman, append(args, "--help")...); bytes.Contains(help, []byte("Available Commands")) {
+					if help := run(t, raftsman, append(args, "--help")...); bytes.Contains(help, []byte(" Commands:")) {
 						t.Errorf("%s: %q is not a command", id, args)
 					}
 					if args[0] == "serve" { // config print also refuses flags that exclude each other
@@ -131,6 +131,11 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"gateway.enabled=true,gateway.host=a,tls.existingSecret=b": "set gateway.tlsSecret",
 
 		"mirrors.credentialsSecret=a,config.mirror-credentials-dir=/b": "remove one of them",
+
+		"apply.topic[0].name=a":                                      "topic",
+		"apply.users[0].name=a,apply.users[0].password=b":            "SECRET/KEY",
+		"apply.users[0].name=a,apply.users[0].password-file=b":       "SECRET/KEY",
+		"apply.users[0].name=admin,apply.users[0].password-file=a/b": "logs in as admin",
 	} {
 		out, err := exec.Command(helm, "template", chartDir, "--set", set).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
@@ -248,5 +253,17 @@ func TestOnlyNodesGetMirrorCredentials(t *testing.T) {
 	}
 	if !reflect.DeepEqual(render(t, "raftsman")[nodes], render(t, "raftsman", "--set=mirrors=null")[nodes]) {
 		t.Error("the defaults of mirrors change the nodes")
+	}
+}
+
+func TestApplyChangesOnlyItsOwnResources(t *testing.T) {
+	with := render(t, "raftsman", "--values=testdata/apply.yaml")
+	if id := "StatefulSet/raftsman"; !reflect.DeepEqual(with[id], render(t, "raftsman", "--set=apply=null,applyPrune=null")[id]) {
+		t.Error("apply changes the nodes")
+	}
+	for _, want := range []string{"retention.ms: 2592000000\n", "path:apply/billing-login/password]] name:billing-login", "--prune=false"} {
+		if !strings.Contains(fmt.Sprint(with), want) {
+			t.Errorf("no resource has %q", want)
+		}
 	}
 }

@@ -12,6 +12,11 @@ image:
 # Flags of `raftsman serve` without the leading dashes, such as `default-partitions: 6`.
 config: {}
 
+# Topics, settings, users, ACLs and quotas, as in a file for `raftsman apply`: see docs/operations/apply.md.
+# A user's password-file is SECRET/KEY. Each installation and upgrade applies them, but no rollback.
+apply: {}
+applyPrune: false # as `raftsman apply --prune`
+
 # The volume of each node. Kubernetes refuses changes after the installation.
 storage:
   size: 20Gi
@@ -110,6 +115,6 @@ fullnameOverride: "" # default: the release's name, plus "-raftsman" unless it c
 # by name, and anything else is replaced. The keys are statefulSet, service, headlessService,
 # podDisruptionBudget, podMonitor, configMap, caConfigMap, gatewayDeployment, gatewayService,
 # gatewayPodDisruptionBudget, gatewayPodMonitor, createSecretJob, resizeJob, publishCAJob, testPod,
-# and, for all resources of their kind, serviceAccount, role, roleBinding, clusterRole and
-# clusterRoleBinding.
+# applyJob, applyConfigMap, and, for all resources of their kind, serviceAccount, role, roleBinding,
+# clusterRole and clusterRoleBinding.
 patches: {}

@@ -5,12 +5,13 @@ Prints a hook Job that runs `raftsman kubernetes COMMAND`, and its service accou
   command  COMMAND
   events   when Helm runs it
   weight   its order among the hooks; above 0, which is the weight of the accounts
-  rule     its only permission
+  rule     its only permission; without one it has no account
+  reports  true if Helm prints its log, and keeps the finished Job for an hour
 */}}
 {{- define "raftsman.hook" -}}
 {{- $_ := set . "name" (print (include "raftsman.name" .root) "-" .command) }}
 {{- $_ := set . "annotations" (dict "helm.sh/hook" .events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") }}
-{{- range list "serviceAccount" "role" "roleBinding" .key }}
+{{- range ternary (list "serviceAccount" "role" "roleBinding" .key) (list .key) (hasKey . "rule") }}
 {{- include "raftsman.resource" (list $.root . $) }}
 {{- end }}
 {{- end }}
@@ -44,7 +45,8 @@ metadata:
   # A Job is immutable, so `kubectl apply` needs a new name for new values. `helm upgrade` uses a
   # fixed name, so that it deletes the Job of an abandoned upgrade.
   name: {{ .name }}{{ if .root.Release.IsInstall }}-{{ list .root.Values .root.Chart.Version | toJson | sha256sum | trunc 6 }}{{ end }}
-  annotations: {{ merge (dict "helm.sh/hook-weight" .weight) .annotations | toJson }}
+  {{- $reporting := dict "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" "helm.sh/hook-delete-policy" "before-hook-creation" }}
+  annotations: {{ merge (dict "helm.sh/hook-weight" .weight) (ternary $reporting dict (hasKey . "reports")) .annotations | toJson }}
 spec:
   backoffLimit: 0 # the commands retry by themselves, and a cancelled resize must not start again
   ttlSecondsAfterFinished: 3600
@@ -54,11 +56,42 @@ spec:
     spec:
       {{- include "raftsman.podDefaults" .root | nindent 6 }}
       restartPolicy: Never
+      {{- if .rule }}
       serviceAccountName: {{ .name }}
+      {{- else }}
+      automountServiceAccountToken: false
+      {{- end }}
       containers:
         - name: raftsman
           {{- include "raftsman.commandDefaults" .root | nindent 10 }}
           args:
             - kubernetes
             - {{ .command }}
+{{- end }}
+
+{{/* The rest of a Job that logs in as admin. The caller may continue with more sources of /etc/raftsman. */}}
+{{- define "raftsman.jobAsAdmin" -}}
+{{- $ownCertificates := .root.Values.tls.existingSecret }}
+{{- $secret := include "raftsman.secretName" .root }}
+            - --nodes={{ include "raftsman.seeds" .root }}
+            - --admin-password-file=/etc/raftsman/admin-password
+            {{- if $ownCertificates }}
+            - --tls-ca=/etc/raftsman/ca.crt
+            {{- else }}
+            - --join-secret-file=/etc/raftsman/join-secret
+            {{- end }}
+          volumeMounts:
+            - {name: files, mountPath: /etc/raftsman, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: files
+          projected:
+            sources:
+              - {{ include "raftsman.secretFiles" (list $secret "" "admin-password") }}
+              {{- if $ownCertificates }}
+              - {{ include "raftsman.secretFiles" (list $ownCertificates "" "ca.crt") }}
+              {{- else }}
+              - {{ include "raftsman.secretFiles" (list $secret "" "join-secret") }}
+              {{- end }}
 {{- end }}

@@ -26,6 +26,14 @@
 {{- fail "the values under tieredStorage are for a bucket: set tieredStorage.url to s3://BUCKET/PREFIX, or remove them" }}
 {{- end }}
 {{- end }}
+{{- range (.apply).users }}
+{{- if has .name (list "admin" "User:admin") | and (gt (len .) 1) }}
+{{- fail "apply.users: the chart logs in as admin, so give that user no password here: see docs/operations/kubernetes.md" }}
+{{- end }}
+{{- if or (omit . "name" "password-file") (not (regexMatch "^[a-z0-9][a-z0-9.-]*/[\\w.-]+$" (toString (dig "password-file" "a/a" .)))) }}
+{{- fail (printf "apply.users: give %v only a name and password-file: SECRET/KEY, which names a Secret and its key" .name) }}
+{{- end }}
+{{- end }}
 
 {{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
   "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
