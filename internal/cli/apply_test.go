@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -72,4 +73,16 @@ func TestApplyWithoutSecurity(t *testing.T) {
 		return strings.Contains(expectLine(t, 0, "", "topic list --json"), `"replication_factor": 3`)
 	})
 	expectLine(t, 0, expectLine(t, 0, "", "export", "replication-factor: 3"), "apply -f -", "no changes")
+}
+
+func TestApplyChangesATieredTopicWithItsDefaults(t *testing.T) {
+	clitest.ClearEnv(t)
+	store := t.TempDir()
+	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.TieredStorage = store })
+	t.Setenv("RAFTSMAN_BROKERS", c.Member(1).Node.KafkaAddr())
+	const document = "cluster: {config: {log.retention.ms: %s}}\ntopics: [{name: t, config: {remote.storage.enable: true, local.retention.ms: %s}}]"
+	expectLine(t, 0, fmt.Sprintf(document, "9d", "3d"), "apply -f -", "made 2 changes")
+	expectLine(t, exitcode.Refused, fmt.Sprintf(document, "1d", "3d"), "apply -f -", "nothing was changed: line 1: the tiered topic t")
+	expectLine(t, exitcode.Refused, fmt.Sprintf(document, "1d", "2d"), "apply -f -", "nothing was changed: line 2: topic t")
+	expectLine(t, 0, fmt.Sprintf(document, "1d", "1h"), "apply -f -", "made 2 changes")
 }

@@ -50,7 +50,7 @@ func (p *Plan) stages() []stage {
 func (p *Plan) checks() []stage {
 	return []stage{
 		send(p.topics, requests.alterConfigs),
-		send(p.cluster, requests.alterConfigs),
+		send(p.clusterToCheck, requests.alterConfigs),
 		send(p.createdToCheck, requests.createTopics),
 		send(p.grown, requests.createPartitions),
 		send(p.groupsToCheck, requests.alterConfigs),

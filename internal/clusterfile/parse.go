@@ -51,8 +51,18 @@ func Parse(data []byte, passwords Passwords) (*Document, error) {
 		acls:    section(&p.reader, f["acls"], p.acl),
 		quotas:  section(&p.reader, f["quotas"], p.quota),
 	}
+	for _, key := range []string{"groups", "users", "acls", "quotas"} {
+		p.warnIfBlank(f[key], "[]")
+	}
 	d.warnings = p.warnings
 	return d, p.err()
+}
+
+// warnIfBlank is for a key whose last entry may have been removed in order to remove it from the cluster.
+func (p *parser) warnIfBlank(f field, empty string) {
+	if f.blank() && !f.absent() {
+		p.warnings.addf(f.line, `%s has no value, so it is not managed; for none, write "%[1]s: %s"`, f.key, empty)
+	}
 }
 
 func (p *parser) name(entry, name field) string {
@@ -98,6 +108,7 @@ func (p *parser) group(into map[string]configured, entry field) {
 }
 
 func (p *parser) settings(of field, find func(string) (*config.Def, bool), known []string) settings {
+	p.warnIfBlank(of, "{}")
 	fields := p.mapping(of)
 	if fields == nil {
 		return nil

@@ -111,6 +111,10 @@ func neverMatches(a auth.ACL) string {
 	switch _, isAddress := auth.ParseHost(a.Host); {
 	case !strings.HasPrefix(a.Principal, auth.UserPrefix) || a.Principal == auth.UserPrefix:
 		return "principals have the form User:NAME"
+	case strings.HasPrefix(a.Principal, auth.UserPrefix+" "):
+		return "remove the space after User:"
+	case strings.Contains(strings.ReplaceAll(a.Principal, " ", ""), ","+auth.UserPrefix):
+		return `write several principals as a list, such as ["User:a", "User:b"]`
 	case !isAddress && a.Host != auth.Wildcard:
 		return "host must be an IP address or a CIDR range"
 	case !a.Operation.AppliesTo(a.Type):

@@ -64,6 +64,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 	fails("topics: []\ntopics: []", "line 2:", "already defined")
 	fails("topics: &a [*a]", "contains itself")
 	fails("topics:\n\t- name: a", "line 2", "not tabs")
+	fails("cluster:\n  config:\n    log.retention.ms:\u00a01d", "line 3: a no-break space")
 	fails("topics:\n  orders: {}", "line 1: topics: want a list")
 	fails("topics:\n- name: a b\n- partitions: 0", "line 2: name:", "line 3: an entry of topics needs", `line 3: partitions "0"`)
 	fails("topics:\n- name: a.b\n- name: a_b", "line 3:", "the one in line 2")

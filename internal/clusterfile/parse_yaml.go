@@ -36,6 +36,10 @@ func (r *reader) mapping(f field) map[string]field {
 	if f.blank() {
 		return nil
 	}
+	if strings.Contains(f.value.Value, ":\u00a0") {
+		r.addf(f.value.Line, "a no-break space (U+00A0) follows a colon: replace it with a plain space")
+		return nil
+	}
 	if f.value.Kind != yaml.MappingNode {
 		r.addf(f.line, `%s: want lines of the form "key: value"`, f.key)
 		return nil

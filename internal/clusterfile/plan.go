@@ -51,7 +51,8 @@ type Plan struct {
 	addedACLs, removedACLs                     map[auth.Permission][]step[auth.ACL]
 	passwords, removedUsers                    []step[credential]
 
-	// The node validates against its present settings, so it checks these instead of created and groups.
+	// The node validates against its present settings, so it checks these instead of cluster, created and groups.
+	clusterToCheck []step[alteration]
 	createdToCheck []step[kmsg.CreateTopicsRequestTopic]
 	groupsToCheck  []step[alteration]
 }
@@ -77,6 +78,9 @@ func newPlan(want *Document, have *state, prune bool, caller string) (*Plan, Pro
 			p.planTopicSize(name)
 		} else {
 			p.planNewTopic(name)
+		}
+		if t, had := want.topics[name], have.topics[name].factor; t.factor == 2 && had != 2 && had != 3 {
+			p.Warnings.addf(t.line, "with two replicas, topic %s takes no records while either node is down: use three", name)
 		}
 	}
 	for _, name := range union(want.groups, have.groups, cmp.Compare) {
@@ -126,6 +130,7 @@ func (p *planner) planCluster() {
 	}
 	p.next = p.have.brokers.With(config.DynamicDefaultBroker, to)
 	p.cluster = []step[alteration]{{Change{set, "cluster", "", differences(from, to)}, line, alter(kmsg.ConfigResourceTypeBroker, "", from, to)}}
+	p.clusterToCheck = slices.Clone(p.cluster)
 	if loss := offsetsLoss(p.have.brokers, p.next); loss != "" {
 		p.Losses.addf(line, "groups may lose offsets: %s", loss)
 	}
@@ -156,6 +161,9 @@ func (p *planner) planTopicSettings(name string) {
 	for _, loss := range recordLosses(effective{p.have.brokers, from}, effective{p.next, to}) {
 		p.Losses.addf(line, "topic %s may lose records: %s", name, loss)
 	}
+	if config.Tiered(from) && p.cluster != nil {
+		p.checkTieredDefaults(name, from, to)
+	}
 	if maps.Equal(from, to) {
 		return
 	}
@@ -167,6 +175,22 @@ func (p *planner) planTopicSettings(name string) {
 	p.topics = append(p.topics, step[alteration]{Change{set, "topic", name, differences(from, to)}, line, alter(kmsg.ConfigResourceTypeTopic, name, from, between)})
 	if !maps.Equal(between, to) {
 		p.unpinned = append(p.unpinned, step[alteration]{Change{Kind: "topic", Name: name}, line, alter(kmsg.ConfigResourceTypeTopic, name, between, to)})
+	}
+}
+
+// checkTieredDefaults takes over the validation of new defaults that conflict with a tiered topic's present
+// settings. The node would refuse them even if the plan changes that topic first.
+func (p *planner) checkTieredDefaults(name string, from, to settings) {
+	old, check := p.have.brokers.TieredConflicts(from), &p.clusterToCheck[0]
+	conflict := cmp.Or(slices.DeleteFunc(p.next.TieredConflicts(from), func(err error) bool { return slices.Contains(old, err) })...)
+	if conflict == nil {
+		return
+	}
+	check.request.Configs = nil // the node still checks the permission
+	if err := cmp.Or(p.next.CheckBroker(), p.next.CheckShareDefaults()); err != nil {
+		p.refused.addf(check.line, "cluster: %w", err)
+	} else if maps.Equal(from, to) {
+		p.refused.addf(check.line, "the tiered topic %s would inherit these settings: %w", name, conflict)
 	}
 }
 

@@ -1,10 +1,15 @@
 package clusterfile
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"maps"
+	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
@@ -43,6 +48,7 @@ func TestLosses(t *testing.T) {
 	loses(withConfigs("", ""), withConfigs("", "retention.bytes: 1GiB"), own+"retention.bytes goes from unlimited to 1GiB")
 	loses(withConfigs("", "cleanup.policy: compact"), withConfigs("", ""), own+"cleanup.policy goes from compact to delete")
 	loses(withConfigs("", "cleanup.policy: compact"), withConfigs("", "cleanup.policy: compact, retention.ms: 1"), "")
+	loses(withConfigs("", "cleanup.policy: compact"), withConfigs("", "cleanup.policy: compact, delete.retention.ms: 1h"), own+"delete.retention.ms goes from 1d to 1h")
 	loses(withConfigs("", "remote.storage.enable: true"), withConfigs("", "remote.storage.enable: false"), own+"remote.storage.enable goes from true to false")
 	loses(withConfigs("log.retention.ms: 3d", ""), "cluster: {config: {log.retention.ms: 1d}}", "line 1: topic t may lose records: retention.ms goes from 3d to 1d")
 	loses(withConfigs("offsets.retention.minutes: 2d", ""), withConfigs("offsets.retention.minutes: 1d", ""), "line 1: groups may lose offsets: offsets.retention.minutes goes from 2d to 1d")
@@ -107,4 +113,58 @@ acls: [{allow: "User:*", topic: u, operation: read}, {deny: "User:a", topic: u, 
 	expect.That(summary(want, false)).Is(t, "[create deny, create allo, create new,]")
 	expect.That(summary(want, true)).Is(t, "[create deny, delete old, create allo, delete allo, delete deny, create new,]")
 	expect.That(summary("topics: []\nusers:", true)).Is(t, "[]")
+}
+
+func TestWarnings(t *testing.T) {
+	warns := func(want, warning string) {
+		t.Helper()
+		got := planOf(t, "topics: [{name: two, replication-factor: 2}, {name: three, replication-factor: 3}]", want, true).Warnings
+		if len(got) != min(len(warning), 1) || !strings.Contains(got.Error(), warning) {
+			t.Errorf("got %q, want %q", got, warning)
+		}
+	}
+	warns("users: []\nacls:", `line 2: acls has no value, so it is not managed; for none, write "acls: []"`)
+	warns("topics: [{name: two, config: }]", `"config: {}"`)
+	warns("topics: [{name: new, replication-factor: 2}]", "while either node is down")
+	warns("topics: [{name: two, replication-factor: 2}]", "")
+	warns("topics: [{name: three, replication-factor: 2}]", "keeps three replicas")
+	warns("acls: [{deny: 'User: a', topic: t, operation: read}]", "remove the space")
+	warns("acls: [{deny: 'User:a, User:b', topic: t, operation: read}]", "several principals")
+	warns("acls: [{deny: 'User:CN=a, O=b', topic: t, operation: read}]", "")
+	warns("acls: [{deny: 'user:a', topic: t, operation: read}]", "User:NAME")
+	warns("acls: [{deny: 'User:a', topic: 't*', operation: read}]", "prefixed: true")
+	warns("acls: [{deny: 'User:a', topic: t, operation: read, host: vm1}]", "IP address")
+	warns("acls: [{deny: 'User:a', group: g, operation: write}]", "does not apply")
+}
+
+func TestPasswordsAreComparedOverClosedConnections(t *testing.T) {
+	var users []credential
+	for i := range 40 {
+		users = append(users, credential{fmt.Sprint(i), "old"})
+	}
+	var logins atomic.Int32
+	c := Cluster{LogIn: func(ctx context.Context, _, _, _ string) error {
+		if ctx.Err() != nil || logins.Add(1)%20 == 0 {
+			return io.EOF
+		}
+		return kerr.SaslAuthenticationFailed
+	}}
+	s := newState()
+	expect.NoError(t, c.comparePasswords(t.Context(), s, users, loginsAtOnce))
+	for _, u := range users {
+		expect.That(s.outdated[u.user]).Is(t, true)
+	}
+	c.LogIn = func(context.Context, string, string, string) error { return io.EOF }
+	expect.That(c.comparePasswords(t.Context(), s, users, loginsAtOnce)).Is(t, io.EOF)
+}
+
+func TestOnlyPruningRemovesQuotasAndGroupSettings(t *testing.T) {
+	const have = "quotas: [{user: a, producer-byte-rate: 1}]\ngroups: [{name: g, config: {consumer.session.timeout.ms: 1m}}]"
+	const want = "quotas: []\ngroups: []"
+	expect.That(planOf(t, have, want, false).Changes(), planOf(t, have, want, true).Removals()).Is(t, "[]", 2)
+}
+
+func TestOmissionDoesNotEndTiering(t *testing.T) {
+	_, refused := newPlan(parse(t, withConfigs("", "remote.log.delete.on.disable: true")), stateOf(t, withConfigs("", "remote.storage.enable: true")), false, "")
+	expect.That(len(refused)).Is(t, 1)
 }

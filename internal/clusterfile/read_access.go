@@ -39,22 +39,40 @@ func (c *Cluster) readUsers(ctx context.Context, s *state, want *Document) error
 	if err != nil {
 		return err
 	}
-	var mu sync.Mutex
-	logins, ctx := errgroup.WithContext(ctx)
-	logins.SetLimit(loginsAtOnce)
+	var compared []credential
 	for _, u := range resp.Results {
 		s.users[u.User] = user{}
 		if password := want.users[u.User].password; password != "" && !s.unsecured {
-			logins.Go(func() error {
-				outdated, err := c.refuses(ctx, u.User, password)
-				mu.Lock()
-				defer mu.Unlock()
-				s.outdated[u.User] = outdated
-				return err
-			})
+			compared = append(compared, credential{u.User, password})
 		}
 	}
-	return errors.Join(clientutil.Code(resp.ErrorCode, resp.ErrorMessage), logins.Wait())
+	return errors.Join(clientutil.Code(resp.ErrorCode, resp.ErrorMessage), c.comparePasswords(ctx, s, compared, loginsAtOnce))
+}
+
+// comparePasswords continues with one login at a time after a failure, because a node closes a burst of
+// connections that exceeds the quota of their address.
+func (c *Cluster) comparePasswords(ctx context.Context, s *state, users []credential, atOnce int) error {
+	var (
+		mu   sync.Mutex
+		left []credential
+	)
+	logins, untilFailure := errgroup.WithContext(ctx)
+	logins.SetLimit(atOnce)
+	for _, u := range users {
+		logins.Go(func() error {
+			outdated, err := c.refuses(untilFailure, u.user, u.password)
+			mu.Lock()
+			defer mu.Unlock()
+			if s.outdated[u.user] = outdated; err != nil {
+				left = append(left, u)
+			}
+			return err
+		})
+	}
+	if err := logins.Wait(); err == nil || atOnce == 1 && len(left) == len(users) {
+		return err
+	}
+	return c.comparePasswords(ctx, s, left, 1)
 }
 
 // refuses tries each mechanism, because an interrupted change may have reached only one.

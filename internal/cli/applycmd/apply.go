@@ -89,7 +89,11 @@ func (a *apply) run(cmd *cobra.Command, args []string) error {
 	default:
 		return fmt.Errorf("%s: nothing was changed:\n%w", name, err)
 	}
-	return errors.Join(err, output.Render(cmd, a.format, a.result, a.result.table))
+	table := a.result.table
+	if err != nil { // a count would leave out the changes whose result is unknown
+		table = func(w io.Writer) { listChanges(w, a.result.Changes) }
+	}
+	return errors.Join(err, output.Render(cmd, a.format, a.result, table))
 }
 
 func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *clusterfile.Document) error {
