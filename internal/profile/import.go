@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,8 +24,9 @@ type importer struct {
 }
 
 var (
-	connectionSetting = regexp.MustCompile(`^(sasl|ssl|security|enable\.ssl|schema\.registry|basic\.auth)\.[a-z0-9.]+$`)
+	connectionSetting = regexp.MustCompile(`^([a-z0-9-]+\.)*(sasl|ssl|security|enable\.ssl|schema\.registry|basic\.auth)\.[a-z0-9.-]+$`)
 	placeholder       = regexp.MustCompile(`^(\$\{.+\}|\{\{.+\}\})$`)
+	quoted            = regexp.MustCompile(`^(".*"|'.*')$`)
 	plainAddress      = regexp.MustCompile(`^(?:\w+://)?([\w.:%\[\]-]+)$`)
 )
 
@@ -52,7 +54,11 @@ func importProperties(data []byte, given *Profile) (Profile, []string, error) {
 		return Profile{}, nil, err
 	}
 	in := importer{values: values, given: given}
-	in.Registry.URL = in.take("schema.registry.url")
+	first, _, _ := strings.Cut(values["schema.registry.url"], ",")
+	if u, err := url.Parse(strings.TrimSpace(first)); err == nil && u.Host != "" {
+		in.Registry.URL = u.String()
+		in.take("schema.registry.url")
+	}
 	err = errors.Join(in.brokers(), in.security())
 	return in.Profile, in.unused(), err
 }
@@ -164,6 +170,8 @@ func (in *importer) login() (err error) {
 	switch {
 	case in.given.User != "":
 		return nil
+	case quoted.MatchString(user):
+		return errors.New("sasl.username is in quotes, which would be part of the name: remove them, also from sasl.password")
 	case err == nil && (user == "" || placeholder.MatchString(user) || in.Password == ""):
 		return errors.New("the user or the password is missing, or is a placeholder: set sasl.jaas.config, or sasl.username and sasl.password, or give --user with --password-stdin")
 	}

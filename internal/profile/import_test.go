@@ -30,6 +30,17 @@ func TestImportAsPeopleSaveIt(t *testing.T) {
 	expect.That(p.Brokers, p.TLS, p.User, p.Password, ignored, err).Is(t, "[a:1 b:9092]", true, "al", "x y", "[ssl.protocol]", nil)
 }
 
+func TestImportReportsWhatItLeavesOut(t *testing.T) {
+	imports := func(setting, registry, unused string) {
+		t.Helper()
+		p, ignored, err := importProperties([]byte("bootstrap.servers=a:1\n"+setting), new(Profile))
+		expect.That(p.Registry.URL, ignored, err).Is(t, registry, unused, nil)
+	}
+	imports("schema.registry.url=https://a:1, https://b:1", "https://a:1", "[]")
+	imports("schema.registry.url=https://{{ ENDPOINT }}", "", "[schema.registry.url]")
+	imports("consumer.security.protocol=SSL", "", "[consumer.security.protocol]")
+}
+
 func TestImportNamesTheCause(t *testing.T) {
 	fails := func(text, want string) {
 		t.Helper()
@@ -47,6 +58,7 @@ func TestImportNamesTheCause(t *testing.T) {
 	fails(saslSettings+strings.ReplaceAll(jaasSetting, `"`, "”"), "straight quotes")
 	fails(saslSettings+strings.ReplaceAll(jaasSetting, " ", "\n"), "on one line")
 	fails(saslSettings+"sasl.username=al\nsasl.password=${PASSWORD}", "placeholder")
+	fails(saslSettings+"sasl.username='al'\nsasl.password='s3cret'", "in quotes")
 	fails(saslSettings+"sasl.password=s3cret\xe4", "line 3")
 }
 

@@ -64,7 +64,7 @@ func jaasLogin(entry string) (user, password string, err error) {
 		options[m[1]] = jaasEscape.ReplaceAllString(m[2]+m[3]+m[4], "$1")
 	}
 	if !jaasEntry.MatchString(entry) || options["username"] == "" || options["password"] == "" {
-		return "", "", errors.New(`sasl.jaas.config: want MODULE required username="NAME" password="PASSWORD"; with straight quotes, and on one line unless a line ends with \`)
+		return "", "", errors.New(`sasl.jaas.config: want MODULE required username="NAME" password="PASSWORD"; with straight quotes and plain spaces, and on one line unless \ is the last character of a line`)
 	}
 	return options["username"], options["password"], nil
 }
