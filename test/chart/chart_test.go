@@ -132,6 +132,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 
 		"mirrors.credentialsSecret=a,config.mirror-credentials-dir=/b": "remove one of them",
 
+		"apply.acls[0].group=7":                                      "string",
 		"apply.topic[0].name=a":                                      "topic",
 		"apply.users[0].name=a,apply.users[0].password=b":            "SECRET/KEY",
 		"apply.users[0].name=a,apply.users[0].password-file=b":       "SECRET/KEY",
