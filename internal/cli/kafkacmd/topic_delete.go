@@ -63,7 +63,7 @@ func newTopicDelete() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&choice.tolerant, "if-exists", false, "succeed if there is no such topic")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted, and delete nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted if the ACLs allow it, and delete nothing")
 	choice.bind(cmd, &kafka)
 	confirm.Bind(cmd)
 	kafka.Bind(cmd)

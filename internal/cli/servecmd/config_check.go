@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -11,9 +12,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
+	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 func newConfigCheck() *cobra.Command {
@@ -26,7 +32,7 @@ func newConfigCheck() *cobra.Command {
 		Short: "Fail if a node would refuse its settings",
 		Long: `Exits with 2 if raftsman serve would refuse the same flags, environment and file on this
 machine. FILE is the same as --config. It reads the certificates and secrets that the settings
-name, but opens no port and changes nothing, so the node may be running.`,
+name, but does not try ports, etcd or the data directory, so the node may be running.`,
 		Example: `  raftsman config check && systemctl restart raftsman
   raftsman config check ./raftsman.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,22 +66,48 @@ func (n *nodeFlags) check() (err error) {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	_, err = schema.New(schema.Config(cfg.SchemaRegistry))
+	return errors.Join(err, etcdclient.Target(cfg.Etcd).CheckFiles(), n.checkJoin(&cfg), checkCertificates(&cfg))
+}
+
+// checkJoin reads what a node needs to enter its cluster.
+func (n *nodeFlags) checkJoin(cfg *node.Config) error {
 	if _, err := n.join.secret(); err != nil && n.findsCluster() {
 		return err
 	}
+	switch s, seeded := &cfg.Security, len(n.join.seeds) > 0; {
+	case !s.Enabled || s.Cert != "" || enroll.DirOf(cfg.DataDir).Enrolled():
+	case n.security.joins():
+		return n.security.checkToken()
+	case seeded && s.JoinSecretFile != "":
+		if err := seed.Secret(s.JoinSecretFile).Check(); err != nil {
+			return fmt.Errorf("--join-secret-file: %w", err)
+		}
+	case seeded || !n.join.bootstrap:
+		return enroll.ErrNoCertificate
+	}
+	return nil
+}
+
+func (w *securityFlags) checkToken() (err error) {
+	token := w.token
+	if token == "" {
+		if token, err = textio.ReadSecret(w.tokenFile); err != nil {
+			return fmt.Errorf("--join-token-file: %w", err)
+		}
+	}
+	_, err = pki.ParseToken(strings.TrimSpace(token))
+	return err
+}
+
+func checkCertificates(cfg *node.Config) (err error) {
 	s := &cfg.Security
 	certificates := enroll.Options{Dir: enroll.DirOf(cfg.DataDir), Cluster: cfg.Cluster, Logger: cfg.Logger, Files: tlsnet.Files{
 		Cert: s.Cert, Key: s.Key, CA: s.CA, ClientCA: s.ClientCA, PublicCert: s.PublicCert, PublicKey: s.PublicKey,
 	}}
-	switch {
-	case !certificates.BuiltIn():
+	if !certificates.BuiltIn() {
 		_, err = certificates.Load()
-		return err
-	case s.Enabled && !certificates.Dir.Enrolled() && !n.findsCluster():
-		return enroll.ErrNoCertificate
-	}
-	// A node renews its own certificate from the built-in CA at the start, so only the others are read.
-	if s.PublicCert != "" {
+	} else if s.PublicCert != "" { // a node renews its own certificate from the built-in CA at the start
 		_, err = pki.ReadFile(s.PublicCert).KeyPair(pki.ReadFile(s.PublicKey))
 	}
 	for _, file := range []string{s.ClientCA, s.OAuth.CA} {

@@ -137,19 +137,9 @@ func newClient(e Target, ttl time.Duration, p *policy, failed func(error), more 
 			return nil, err
 		}
 	}
-	var tlsConfig *tls.Config
-	if e.CACert != "" || e.Cert != "" {
-		var err error
-		if tlsConfig, err = e.tlsConfig(); err != nil {
-			return nil, fmt.Errorf("TLS (--etcd-cacert, --etcd-cert, --etcd-key): %w", err)
-		}
-	}
-	user, password, _ := strings.Cut(e.User, ":")
-	if e.PasswordFile != "" {
-		var err error
-		if password, err = textio.ReadSecret(e.PasswordFile); err != nil {
-			return nil, fmt.Errorf("--etcd-password-file: %w", err)
-		}
+	tlsConfig, user, password, err := e.credentials()
+	if err != nil {
+		return nil, err
 	}
 	// Without a keep-alive time of its own the client takes half a minute to
 	// notice a dead endpoint, longer than a lease lasts.
@@ -181,7 +171,7 @@ func newClient(e Target, ttl time.Duration, p *policy, failed func(error), more 
 	if tlsConfig != nil && len(endpoints) > 0 && strings.HasPrefix(endpoints[0], "https://") {
 		options = append(options, grpc.WithTransportCredentials(newTellingTLS(tlsConfig, failed)))
 	}
-	client, err := p.newClient(clientv3.Config{
+	client, err = p.newClient(clientv3.Config{
 		Endpoints: endpoints, TLS: tlsConfig, Username: user, Password: password,
 		DialTimeout: 3 * time.Second, DialKeepAliveTime: alive, DialKeepAliveTimeout: alive,
 		Logger: zap.NewNop(), DialOptions: options,
@@ -191,6 +181,27 @@ func newClient(e Target, ttl time.Duration, p *policy, failed func(error), more 
 
 func hasName(endpoint string) bool {
 	return dial.IsName(strings.TrimPrefix(strings.TrimPrefix(endpoint, "http://"), "https://"))
+}
+
+// CheckFiles reads the certificates and the password as Dial does, but does not connect.
+func (e Target) CheckFiles() error {
+	_, _, _, err := e.credentials()
+	return err
+}
+
+func (e Target) credentials() (cfg *tls.Config, user, password string, err error) {
+	if e.CACert != "" || e.Cert != "" {
+		if cfg, err = e.tlsConfig(); err != nil {
+			return nil, "", "", fmt.Errorf("TLS (--etcd-cacert, --etcd-cert, --etcd-key): %w", err)
+		}
+	}
+	user, password, _ = strings.Cut(e.User, ":")
+	if e.PasswordFile != "" {
+		if password, err = textio.ReadSecret(e.PasswordFile); err != nil {
+			return nil, "", "", fmt.Errorf("--etcd-password-file: %w", err)
+		}
+	}
+	return cfg, user, password, nil
 }
 
 // tlsConfig reads the CAs once, and the client certificate for each connection.
