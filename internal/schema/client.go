@@ -32,6 +32,9 @@ var errLongName = fmt.Errorf("a full name has more than %d bytes", maxNameBytes)
 // ErrUnavailable marks a failure of the registry, as opposed to one of a schema or a record.
 var ErrUnavailable = errors.New("the schema registry is unavailable")
 
+// ErrNotFound marks a schema or subject that the registry lacks.
+var ErrNotFound = errors.New("the registry does not have it")
+
 // errInternal is no outage, because it may concern only one schema.
 var errInternal = fmt.Errorf("%w: it answered with HTTP status 500", ErrUnavailable)
 
@@ -145,6 +148,9 @@ func (c *client) references(ctx context.Context, root source) (refs []reference,
 			seen[ref.Name] = true
 			name := Name{Subject: ref.Subject, Version: ref.Version}
 			imported, err := c.get(ctx, name.path()+"?deleted=true") // old records outlive their subjects
+			if errors.Is(err, ErrNotFound) {
+				err = errors.New(err.Error()) // root itself exists
+			}
 			if err != nil {
 				return fmt.Errorf("its reference to %.300s: %w", name, err)
 			}
@@ -191,7 +197,7 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 	case status == http.StatusForbidden:
 		return source{}, errors.New("the registry does not allow this user to read it")
 	case status == http.StatusNotFound && answer.ErrorCode != 0:
-		return source{}, errors.New("the registry does not have it")
+		return source{}, ErrNotFound
 	case status == http.StatusInternalServerError:
 		return source{}, errInternal
 	case status == http.StatusTooManyRequests, status > http.StatusInternalServerError:

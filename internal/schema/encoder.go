@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/time/rate"
 )
 
 // Encoder writes keys or values with one schema.
@@ -31,7 +32,11 @@ func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message st
 		}
 		e.prefix = append([]byte{1}, guid[:]...)
 	}
-	s, err := r.lookup(ctx, name, r.missBudget("", part))
+	budget := r.missBudget("", part)
+	if name.Subject != "" { // many topics have no subject, which must not keep records from being decoded
+		budget = rate.NewLimiter(1, 1)
+	}
+	s, err := r.lookup(ctx, name, budget)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -49,6 +54,9 @@ func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message st
 	e.schema, e.id, e.codec = s, e.prefix, s.codec
 	return e.WithMessage(message)
 }
+
+// Format is Avro, Protobuf or JSON.
+func (e *Encoder) Format() string { return e.schema.format }
 
 // WithMessage returns an Encoder for another message of a Protobuf schema, and e for other formats.
 func (e *Encoder) WithMessage(message string) (*Encoder, error) {
@@ -69,7 +77,7 @@ func (e *Encoder) WithMessage(message string) (*Encoder, error) {
 func (e *Encoder) Encode(record *kgo.Record, text []byte) error {
 	data, err := e.codec.encode(text)
 	if err != nil {
-		if _, syntax := parseJSON(text); errors.Is(syntax, errIncomplete) {
+		if _, syntax := parseJSON(text); errors.Is(syntax, ErrIncomplete) {
 			return fmt.Errorf("%w: put each %s on one line, as jq -c does", syntax, e.part)
 		}
 		return fmt.Errorf("the %s does not fit %s: %w", e.part, e.name, err)

@@ -109,10 +109,10 @@ func recoverValidator(err *error) {
 	}
 }
 
-var (
-	errNotUTF8    = errors.New("the text is not UTF-8")
-	errIncomplete = errors.New("the JSON is incomplete")
-)
+var errNotUTF8 = errors.New("the text is not UTF-8")
+
+// ErrIncomplete marks JSON that ends too early.
+var ErrIncomplete = errors.New("the JSON is incomplete")
 
 func compact(text []byte) ([]byte, error) {
 	if !utf8.Valid(text) {
@@ -132,7 +132,7 @@ func parseJSON(text []byte) (any, error) {
 	}
 	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, errIncomplete
+		return nil, ErrIncomplete
 	}
 	if err != nil {
 		return nil, fmt.Errorf("it is not JSON (a string needs double quotes): %w", err)

@@ -15,6 +15,7 @@ const (
 	maxCachedBytes = 8 << 20         // of schema text
 	schemaLifetime = 5 * time.Minute // a registry that was emptied reuses its ids
 	missLifetime   = 10 * time.Second
+	latestLifetime = time.Second // of a subject's latest version, or its absence
 
 	// After an outage the registry is left alone for pauseFactor times as long as the request took.
 	pauseFactor = 6
@@ -91,18 +92,22 @@ func (r *Registry) lookup(ctx context.Context, name Name, budget *rate.Limiter) 
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	hit, miss := schemaLifetime, missLifetime
+	if name.Subject != "" && name.Version == 0 {
+		hit, miss = latestLifetime, latestLifetime
+	}
 	old := r.cache[name].schema
 	if errors.Is(err, ErrUnavailable) && !errors.Is(err, errInternal) {
 		r.outage = entry{err: err, expires: now.Add(max(minPause, pauseFactor*took))}
 	} else if err != nil {
 		budget.ReserveN(now, min(1+int(took/missTime), missTokens))
-		r.storeLocked(name, entry{err: err, expires: now.Add(missLifetime)})
+		r.storeLocked(name, entry{err: err, expires: now.Add(miss)})
 	}
 	if old != nil && errors.Is(err, ErrUnavailable) {
 		s, err = old, nil
 	}
 	if err == nil {
-		r.storeLocked(name, entry{schema: s, expires: now.Add(schemaLifetime)})
+		r.storeLocked(name, entry{schema: s, expires: now.Add(hit)})
 	}
 	return s, err
 }

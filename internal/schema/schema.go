@@ -76,21 +76,37 @@ type codec interface {
 	encode(text []byte) ([]byte, error)
 }
 
+// prefixOf returns the bytes whose start may name the schema of a key or value.
+func prefixOf(record *kgo.Record, part Part) (prefix []byte, inHeader bool) {
+	prefix = *part.Of(record)
+	for _, h := range record.Headers {
+		if h.Key == part.header() && h.Value != nil {
+			prefix, inHeader = h.Value, true
+		}
+	}
+	return prefix, inHeader
+}
+
+func hasID(prefix []byte) bool {
+	return len(prefix) >= 5 && prefix[0] == 0 && int32(binary.BigEndian.Uint32(prefix[1:])) > 0
+}
+
+// IsNamed reports whether a key or value appears to name a schema.
+func IsNamed(record *kgo.Record, part Part) bool {
+	prefix, inHeader := prefixOf(record, part)
+	return *part.Of(record) != nil && (inHeader || hasID(prefix))
+}
+
 // Decode returns a key or value as JSON. It does not change the record. A nil Registry decodes nothing.
 func (r *Registry) Decode(ctx context.Context, record *kgo.Record, part Part) Result {
 	data := *part.Of(record)
 	if r == nil || data == nil {
 		return Result{}
 	}
-	prefix, inHeader := data, false
-	for _, h := range record.Headers {
-		if h.Key == part.header() && h.Value != nil {
-			prefix, inHeader = h.Value, true
-		}
-	}
+	prefix, inHeader := prefixOf(record, part)
 	var name Name
 	switch {
-	case len(prefix) >= 5 && prefix[0] == 0 && int32(binary.BigEndian.Uint32(prefix[1:])) > 0:
+	case hasID(prefix):
 		name.ID, prefix = int(binary.BigEndian.Uint32(prefix[1:])), prefix[5:]
 	case !inHeader:
 		return Result{}
