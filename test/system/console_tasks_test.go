@@ -63,6 +63,7 @@ func exportsRecords(s *site, b *browser, home string) {
 		b.t.Errorf("the CSV file begins %.500q", table)
 	}
 	b.sees("dialog[open] .note", "1 of the records could not be decoded")
+	b.sees("dialog[open]", "may lack matching records")
 	b.looks("export")
 	b.press(escape)
 	if lines := b.export("jsonl-decoded", "payments.jsonl"); !strings.Contains(lines, `"value":{"id":9007199254740993,`) {
@@ -82,6 +83,22 @@ func exportsRecords(s *site, b *browser, home string) {
 	if n := strings.Count(b.export("jsonl", "orders.jsonl"), "\n"); n != 4*20000 {
 		b.t.Errorf("%d records were exported", n)
 	}
+}
+
+// producesWithSchema writes to a wide topic, and finds the records among its latest.
+func producesWithSchema(s *site, b *browser, home string, registry *testregistry.Registry) {
+	registry.Add("refunds-value", "AVRO", paymentSchema)
+	s.admin("topic", "create", "refunds", "--partitions", "40")
+	s.produceJSON("refunds", `{"key":"k","value":"no JSON"}`)
+	b.open(home + "/ui/records?topic=refunds")
+	b.act("Produce", "key", "{\"id\": 1}\t", "value", `{"id":1,"status":"open","customer":{"city":"Oslo"}}`)
+	b.sees("dialog[open]", "Written to partition")
+	b.looks("produce-schema")
+	b.press(escape)
+	b.sees(".records .size", "avro")
+	b.sees(".record-key", `{"id": 1}<U+0009>`)
+	b.open(home + "/ui/records?topic=refunds&field=id")
+	b.sees(".status", "matches may be missing")
 }
 
 func managesQuotas(b *browser, home string) {

@@ -54,6 +54,7 @@ func TestConsole(t *testing.T) {
 
 	findsAvroRecords(s, b, home, registry)
 	exportsRecords(s, b, home)
+	producesWithSchema(s, b, home, registry)
 	managesQuotas(b, home)
 	resetsAndDeletes(s, b, home)
 	sparesRecreatedTopic(s, b, home)

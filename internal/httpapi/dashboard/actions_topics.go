@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 // topicRequest creates or alters a topic. A zero leaves a number to the default, or as it is.
@@ -105,6 +106,16 @@ type produceRequest struct {
 	Key       *string     `json:"key"`
 	Value     *string     `json:"value"`
 	Headers   [][2]string `json:"headers"`
+
+	// Without a choice the text is stored as it is, with a warning if the topic has a subject.
+	KeySchema   *schemaChoice `json:"key_schema"`
+	ValueSchema *schemaChoice `json:"value_schema"`
+}
+
+type produceResponse struct {
+	Offset    int64    `json:"offset"`
+	Partition int32    `json:"partition"`
+	Warnings  []string `json:"warnings,omitempty"`
 }
 
 func bytesOf(text *string) []byte {
@@ -129,6 +140,12 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	for _, h := range in.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
+	choices := [2]*schemaChoice{schema.Key: in.KeySchema, schema.Value: in.ValueSchema}
+	for part, choice := range choices {
+		if err := choice.encode(ctx, c.d.opts.Schemas, r, schema.Part(part)); err != nil {
+			return nil, err
+		}
+	}
 	more := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
 	if in.Partition != nil {
 		if _, exists := t.Partitions[*in.Partition]; !exists {
@@ -145,5 +162,8 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	}
 	defer client.Close()
 	err = client.ProduceSync(ctx, r).FirstErr()
-	return map[string]int64{"partition": int64(r.Partition), "offset": r.Offset}, c.audit(auth.Topic(in.Topic), fmt.Sprintf("a record at %d/%d", r.Partition, r.Offset), err)
+	if err := c.audit(auth.Topic(in.Topic), fmt.Sprintf("a record at %d/%d", r.Partition, r.Offset), err); err != nil {
+		return nil, err
+	}
+	return &produceResponse{r.Offset, r.Partition, c.d.plainTextWarnings(ctx, r, choices)}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -14,11 +15,22 @@ import (
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
+var errNoRegistry = errors.New("this node has no schema registry; start it with --schema-registry")
+
 // content is a key or a value, and what the page shows of it.
 type content struct {
 	stored  []byte
 	json    []byte // as by readableJSON; nil unless it is JSON, or was decoded
 	decoded schema.Result
+	err     error // why it names a schema and was not decoded
+}
+
+// gap says whether a search of the content may miss what its producer wrote.
+func (c *content) gap() gap {
+	if c.err != nil && c.json == nil {
+		return gapUndecoded
+	}
+	return noGap
 }
 
 // decodedRecord decodes a record's key and value when each is first needed.
@@ -26,6 +38,7 @@ type decodedRecord struct {
 	*kgo.Record
 	schemas    *schema.Registry
 	key, value *content
+	gap        gap // why a filter may have been wrong to reject it
 }
 
 func (r *decodedRecord) content(ctx context.Context, part schema.Part) *content {
@@ -40,6 +53,9 @@ func (r *decodedRecord) content(ctx context.Context, part schema.Part) *content 
 		} else if start := bytes.TrimSpace(stored); len(start) > 0 && strings.IndexByte(`{["`, start[0]) >= 0 {
 			c.json = readableJSON(stored)
 		}
+		if c.err = c.decoded.Err; r.schemas == nil && c.json == nil && schema.IsNamed(r.Record, part) {
+			c.err = errNoRegistry
+		}
 		*cached = c
 	}
 	return *cached
@@ -48,8 +64,8 @@ func (r *decodedRecord) content(ctx context.Context, part schema.Part) *content 
 // failure returns why a part that was needed could not be decoded.
 func (r *decodedRecord) failure() error {
 	for _, c := range []*content{r.value, r.key} {
-		if c != nil && c.decoded.Err != nil {
-			return c.decoded.Err
+		if c != nil && c.err != nil {
+			return c.err
 		}
 	}
 	return nil

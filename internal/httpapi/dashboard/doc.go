@@ -14,6 +14,7 @@
 //	                             ?topic=NAME&count=N&dead_letters_of=GROUP: a group's last dead letters in it
 //	GET /api/dashboard/history   this node's figures of the last 15 minutes, for the other nodes
 //	GET /api/dashboard/settings  ?topic=NAME: all its settings
+//	GET /api/dashboard/subjects  ?topic=NAME: whether the registry has schemas for its keys and values
 //	GET /api/dashboard/session   who the viewer is, and whether actions are offered
 //	GET /api/dashboard/access    users and ACLs
 //	GET /api/dashboard/topics    the state of the viewer's topics, without the cluster's

@@ -69,10 +69,10 @@ func keepAsText(text string) string {
 // warnings say what a spreadsheet would cut off.
 func (e *export) warnings() (all []string) {
 	if e.longCells > 0 {
-		all = append(all, fmt.Sprintf("The file is complete, but Excel will cut %d of its cells at 32,767 characters.", e.longCells))
+		all = append(all, fmt.Sprintf("Excel will cut %d of the file's cells at 32,767 characters.", e.longCells))
 	}
 	if e.format == "csv" && e.records >= spreadsheetRows {
-		all = append(all, "The file is complete, but a spreadsheet will show only its first 1,048,576 rows.")
+		all = append(all, "A spreadsheet will show only the file's first 1,048,576 rows.")
 	}
 	return all
 }

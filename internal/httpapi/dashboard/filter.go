@@ -127,13 +127,30 @@ func newFilter(in *searchRequest) (f filter, err error) {
 	return f, cmp.Or(errs[:]...)
 }
 
+// wants sets r.gap if it rejects a record only for what it could not check.
 func (f *filter) wants(ctx context.Context, r *decodedRecord) bool {
-	has := func(p *pattern, stored []byte, part schema.Part) bool {
-		return p == nil || p.matches(stored) || p.matches(r.content(ctx, part).json)
+	var doubt gap
+	lacks := func(p *pattern, part schema.Part) bool {
+		if p == nil || p.matches(*part.Of(r.Record)) || p.matches(r.content(ctx, part).json) {
+			return false
+		}
+		doubt = r.content(ctx, part).gap()
+		return doubt == noGap
 	}
-	unmet := func(c condition) bool { return len(c.find(r.content(ctx, schema.Value).json)) == 0 }
-	return (f.headerName == "" || slices.ContainsFunc(r.Headers, f.wantsHeader)) &&
-		has(f.key, r.Key, schema.Key) && has(f.value, r.Value, schema.Value) && !slices.ContainsFunc(f.fields, unmet)
+	unmet := func(c condition) bool {
+		found, why := c.find(r.content(ctx, schema.Value))
+		if len(found) > 0 {
+			return false
+		}
+		doubt = why
+		return doubt == noGap
+	}
+	if f.headerName != "" && !slices.ContainsFunc(r.Headers, f.wantsHeader) ||
+		lacks(f.key, schema.Key) || lacks(f.value, schema.Value) || slices.ContainsFunc(f.fields, unmet) {
+		return false
+	}
+	r.gap = doubt
+	return doubt == noGap
 }
 
 func (f *filter) wantsHeader(h kgo.RecordHeader) bool {

@@ -2,12 +2,15 @@ package dashboard
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 const maxConditions = 16
@@ -17,8 +20,9 @@ type condition struct {
 	path     string // each name after a dot
 	operator string // empty: the field exists
 	text     string
-	number   *big.Float // text, if it is a number
-	pattern  *pattern   // text, if it is a regular expression
+	quoted   bool
+	operand  operand  // the value of text
+	pattern  *pattern // text, if it is a regular expression
 }
 
 var (
@@ -26,6 +30,7 @@ var (
 	conditionSyntax = regexp.MustCompile(`(?s)^([^=!<>]+?)\s*(?:(==?|!=|[<>]=?)\s*(.*))?$`)
 	// otherSyntax finds, outside a value's quotes, the rest of an operator such as => or a second condition.
 	otherSyntax  = regexp.MustCompile(`(?i)^(?:[=>]|~\s*/.*/$)|^(?:"(?:\\.|[^"\\])*"|'[^']*'|[^"']*)(?:\s*\|\||\s+(?:and|or)\s.*[=<>])`)
+	yearFirst    = regexp.MustCompile(`^\d{4}(?:-|$)`) // a part of a date, which is ordered as text
 	pathSpelling = strings.NewReplacer("[]", "", "[*]", "", "[", ".", "]", "", `"`, "")
 )
 
@@ -43,7 +48,7 @@ func parseConditions(text string) (all []condition, err error) {
 			return nil, fmt.Errorf("field %.100q: compare with =, !=, <, <=, > or >=, join conditions with &&, and write alternatives as status=/paid|open/; if all this is one value, put it in quotes", part)
 		}
 		path := pathSpelling.Replace(strings.TrimPrefix(m[1], "$."))
-		c := condition{path: "." + strings.TrimPrefix(path, "."), operator: m[2], text: m[3], number: parseNumber(m[3])}
+		c := condition{path: "." + strings.TrimPrefix(path, "."), operator: m[2], text: m[3]}
 		if isRegexp(c.text) && !strings.ContainsAny(c.operator, "<>") {
 			if c.pattern, err = parsePattern("field", c.text); err != nil {
 				return nil, err
@@ -53,21 +58,10 @@ func parseConditions(text string) (all []condition, err error) {
 		} else {
 			c.text = unquote([]byte(c.text))
 		}
+		c.quoted, c.operand = c.text != m[3], parseOperand(c.text)
 		all = append(all, c)
 	}
 	return all, nil
-}
-
-// parseNumber returns nil for what is no number. Its precision tells all that it takes apart.
-func parseNumber(text string) *big.Float {
-	if len(text) > 100 {
-		return nil
-	}
-	n, _, err := big.ParseFloat(text, 10, 384, big.ToNearestEven)
-	if err != nil {
-		return nil
-	}
-	return n
 }
 
 // unquote returns the content of a JSON string, and anything else as it is.
@@ -84,43 +78,65 @@ func unquote(token []byte) string {
 	return string(token[1 : len(token)-1])
 }
 
-// holds compares a JSON value. Strings of digits are ordered as numbers, because Protobuf's
-// 64-bit integers are strings, but "007" does not equal 7.
-func (c *condition) holds(value []byte) bool {
+// holds compares a JSON value. mismatch is true if the two sides have types that can't be compared by value.
+func (c *condition) holds(value []byte) (met, mismatch bool) {
 	if c.operator == "" {
-		return true
+		return true, false
 	}
-	text, ordered := unquote(value), strings.ContainsAny(c.operator, "<>")
+	text, isString := unquote(value), value[0] == '"'
 	if c.pattern != nil {
-		return c.pattern.matches([]byte(text)) != (c.operator == "!=")
+		return c.pattern.matches([]byte(text)) != (c.operator == "!="), false
 	}
-	order, quoted := strings.Compare(text, c.text), value[0] == '"'
-	if n := parseNumber(text); n != nil && c.number != nil && (ordered || !quoted) {
-		order = n.Cmp(c.number)
-	} else if ordered && (c.number != nil || !quoted) {
-		return false
+	if c.operator[0] == '=' || c.operator == "!=" {
+		equal, mismatch := c.equals(text, isString)
+		return equal != (c.operator == "!="), mismatch
 	}
-	if c.operator == "!=" {
-		return order != 0
+	field, order := parseOperand(text), strings.Compare(text, c.text)
+	switch kind := c.operand.kind; {
+	case kind != textKind && kind == field.kind:
+		order = field.compare(c.operand)
+	case !isString, kind == numberKind && !c.quoted, kind == dateKind && !yearFirst.MatchString(text):
+		return false, !isBlank(text)
 	}
-	return strings.IndexByte(c.operator, "<=>"[order+1]) >= 0
+	return strings.IndexByte(c.operator, "<=>"[order+1]) >= 0, field.kind != c.operand.kind && !isBlank(text)
 }
 
-// find returns the values that meet the condition in a result of readableJSON.
-func (c *condition) find(document []byte) []span {
-	w := fieldWalk{condition: c, document: document}
-	if len(document) > 0 {
-		w.value(c.path, true)
+// equals takes a string of digits for a number, because decimals and Protobuf's 64-bit integers are
+// strings. But "007" does not equal 7, and a number in quotes equals only that text.
+func (c *condition) equals(text string, isString bool) (equal, mismatch bool) {
+	if text == c.text || c.operand.kind == textKind || c.operand.kind == numberKind && c.quoted {
+		return text == c.text, false
 	}
-	return w.found
+	field := parseOperand(text)
+	if field.kind != c.operand.kind {
+		return false, field.kind != textKind || !isString && text[0] == '{'
+	}
+	isCode := isString && (field.code || c.operand.code)
+	return !isCode && field.compare(c.operand) == 0, false
+}
+
+// isBlank reports whether a field has no value that could be ordered.
+func isBlank(text string) bool { return text == "" || text == "null" || text == "NaN" || text == "[]" }
+
+// find returns the values in in.json that meet the condition, and why there may be others.
+func (c *condition) find(in *content) ([]span, gap) {
+	w := fieldWalk{condition: c, document: in.json, decoded: in.decoded}
+	if len(in.json) > 0 {
+		w.value(c.path, true)
+	} else if len(in.stored) > 0 && (!utf8.Valid(in.stored) || !json.Valid(in.stored)) {
+		w.gap = gapNotJSON
+	}
+	return w.found, cmp.Or(in.gap(), w.gap)
 }
 
 // fieldWalk passes once over valid JSON without spaces.
 type fieldWalk struct {
 	*condition
 	document []byte
+	decoded  schema.Result
 	at       int
 	found    []span
+	gap      gap
 }
 
 // value passes the next value. If that is on the condition's path, rest is what remains of the path.
@@ -149,8 +165,21 @@ func (w *fieldWalk) value(rest string, onPath bool) {
 	default:
 		w.scalar()
 	}
-	if onPath && rest == "" && len(w.found) < maxMarks && w.holds(w.document[start:w.at]) {
+	if onPath && rest == "" && len(w.found) < maxMarks {
+		w.check(start)
+	}
+}
+
+// check compares the value that was just passed.
+func (w *fieldWalk) check(start int) {
+	value := w.document[start:w.at]
+	if w.operand.kind != textKind {
+		value = w.decoded.Scalar(value)
+	}
+	if met, mismatch := w.holds(value); met {
 		w.found = append(w.found, span{start, w.at})
+	} else if mismatch {
+		w.gap = gapUncompared
 	}
 }
 

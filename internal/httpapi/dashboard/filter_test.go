@@ -116,6 +116,7 @@ func TestDecodedRecords(t *testing.T) {
 func FuzzFields(f *testing.F) {
 	f.Add(pythonOrder, "items.0.sku>a")
 	f.Add(`[[],{},[[1]],"\ud800\u0041\u0022\\u0041",{"":{}}]`, "2.0<1e999999999")
+	f.Add(`{"a":[{"value":"BOI=","precision":4,"scale":2},{"long":"10:00:00"}]}`, "a>=12.5")
 	f.Fuzz(func(t *testing.T, document, field string) {
 		readable := readableJSON([]byte(document))
 		var before, after any
@@ -124,7 +125,8 @@ func FuzzFields(f *testing.F) {
 		}
 		conditions, _ := parseConditions(field)
 		for _, c := range conditions {
-			for _, s := range c.find(readable) {
+			found, _ := c.find(&content{json: readable, decoded: schema.Result{Format: schema.Protobuf}})
+			for _, s := range found {
 				if !json.Valid(readable[s[0]:s[1]]) {
 					t.Errorf("%v is no value of %s", s, readable)
 				}

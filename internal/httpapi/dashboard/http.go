@@ -43,6 +43,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 		open := !r.URL.Query().Has("all")
 		return fmt.Sprint("transactions ", open), func(ctx context.Context, k *kafkaSide) (any, error) { return k.transactions(ctx, open) }, nil
 	}))
+	data("/api/dashboard/subjects", d.subjects)
 	data("/api/dashboard/session", d.session)
 	data("/api/dashboard/access", d.access)
 	data("/api/dashboard/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all()) })

@@ -39,7 +39,8 @@ type Text struct {
 	JSON     *Text  `json:"json,omitempty"`   // to be shown instead: decoded, or without spaces and escapes
 	Format   string `json:"format,omitempty"` // of its schema
 	SchemaID int    `json:"schema_id,omitempty"`
-	Error    string `json:"error,omitempty"` // why it could not be decoded
+	Message  string `json:"message,omitempty"` // of Protobuf
+	Error    string `json:"error,omitempty"`   // why it could not be decoded
 }
 
 // shownSize is how many bytes of a text, and of binary data, are shown.
@@ -93,13 +94,14 @@ func (size shownSize) content(c *content, p *pattern, fields []condition) *Text 
 	if t.JSON = size.show(c.json); t.JSON != nil {
 		t.JSON.mark(p.find(c.json, maxMarks))
 		for _, field := range fields {
-			t.JSON.mark(field.find(c.json))
+			found, _ := field.find(c)
+			t.JSON.mark(found)
 		}
 	}
 	if c.decoded.Err != nil {
 		t.Error = fmt.Sprintf("%.500s", c.decoded.Err)
 	} else if c.decoded.JSON != nil {
-		t.Format, t.SchemaID = c.decoded.Format, c.decoded.ID
+		t.Format, t.SchemaID, t.Message = c.decoded.Format, c.decoded.ID, c.decoded.Message
 	}
 	return t
 }

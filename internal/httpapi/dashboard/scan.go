@@ -27,22 +27,30 @@ const (
 	scanBatchBytes     = 32 << 20
 )
 
+// refreshRounds is how often a scan that follows a topic looks for new partitions.
+const refreshRounds = 8
+
 // scan reads partitions with one Fetch at a time. Unlike a consumer it buffers nothing.
 type scan struct {
 	k                 *kafkaSide
 	client            *kgo.Client
 	topic             kadm.TopicDetail
 	committed, follow bool
+	grows             bool // it follows all partitions, including new ones
 	first, next, end  map[int32]int64
 	rounds            int
 	fetched           int   // bytes in the last round
 	expired           int64 // offsets that were deleted before they were read
+	unstable          int64 // offsets that an open transaction hides
 }
 
 func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from clientutil.Where) (_ *scan, err error) {
 	t, err := k.topic(ctx, in.Topic)
 	if err != nil {
 		return nil, err
+	}
+	if in.TopicID != "" && in.TopicID != t.ID.String() {
+		return nil, unknownError{fmt.Errorf("topic %q was deleted and created again since the search began", in.Topic)}
 	}
 	client, err := k.open()
 	if err != nil {
@@ -55,6 +63,7 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 	}()
 	adm := kadm.NewClient(client) // not the shared one, since a search by time may wait for tiered storage
 	limits, err := clientutil.LimitsOf(ctx, adm, from, []string{in.Topic})
+	written := limits.Ends[in.Topic]
 	if err == nil && in.Committed {
 		limits.Ends, err = adm.ListCommittedOffsets(ctx, in.Topic)
 	}
@@ -62,6 +71,7 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 		return nil, err
 	}
 	s := &scan{k: k, client: client, topic: t, committed: in.Committed, follow: in.Follow, first: map[int32]int64{}, end: map[int32]int64{}}
+	s.grows = in.Follow && in.Partition == nil
 	for p := range t.Partitions {
 		if in.Partition != nil && p != *in.Partition {
 			continue
@@ -69,11 +79,16 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 		where := from
 		if next, ok := in.Next[p]; ok {
 			where = clientutil.Where{Kind: clientutil.ToOffset, Offset: next}
+			s.expired += max(limits.Starts[in.Topic][p].Offset-max(next, 0), 0)
 		}
 		if s.first[p], err = limits.Place(where, in.Topic, p); err != nil {
 			return nil, err
 		}
 		s.end[p] = max(limits.Ends[in.Topic][p].Offset, s.first[p])
+		if err := written[p].Err; err != nil {
+			return nil, fmt.Errorf("get the end of partition %d of topic %q: %w", p, in.Topic, err)
+		}
+		s.unstable += max(written[p].Offset-s.end[p], 0)
 	}
 	if s.next = maps.Clone(s.first); len(s.next) == 0 {
 		return nil, unknownError{fmt.Errorf("topic %q has no such partition", in.Topic)}
@@ -116,7 +131,7 @@ func (s *scan) read(ctx context.Context, take func(*kgo.Record) bool) (err error
 	for leader, partitions := range asked {
 		err = errors.Join(err, s.fetch(ctx, leader, partitions, take))
 	}
-	if err == nil {
+	if err == nil && (!s.grows || s.rounds%refreshRounds != 0) {
 		return nil
 	}
 	t, lookup := s.k.topic(ctx, s.topic.Topic)
@@ -124,6 +139,11 @@ func (s *scan) read(ctx context.Context, take func(*kgo.Record) bool) (err error
 		return unknownError{fmt.Errorf("topic %q was deleted", t.Topic)}
 	} else if lookup == nil {
 		s.topic = t
+		for p := range t.Partitions {
+			if _, known := s.next[p]; s.grows && !known {
+				s.first[p], s.next[p] = 0, 0
+			}
+		}
 	}
 	return cmp.Or(lookup, err)
 }

@@ -34,8 +34,9 @@ const (
 type searchRequest struct {
 	Topic     string          `json:"topic"`
 	Partition *int32          `json:"partition"`
-	From      string          `json:"from"` // as raftsman consume --offset
-	Next      map[int32]int64 `json:"next"` // instead, from the end of an earlier search
+	From      string          `json:"from"`     // as raftsman consume --offset
+	Next      map[int32]int64 `json:"next"`     // instead, from the end of an earlier search
+	TopicID   string          `json:"topic_id"` // from the same event as Next
 	Key       string          `json:"key"`
 	Value     string          `json:"value"`
 	Header    string          `json:"header"`
@@ -54,9 +55,11 @@ type SearchEvent struct {
 	Bytes   int64           `json:"bytes"`
 	Done    int64           `json:"done"` // offsets
 	Total   int64           `json:"total"`
-	End     string          `json:"end,omitempty"` // complete, limit, bytes or failed
+	End     string          `json:"end,omitempty"`     // why the reading ended: complete, limit, bytes or failed
+	Partial bool            `json:"partial,omitempty"` // matches may be missing whatever End is; Warnings says why
 	Error   string          `json:"error,omitempty"`
 	Next    map[int32]int64 `json:"next,omitempty"`
+	TopicID string          `json:"topic_id,omitempty"` // to which Next belongs
 
 	Data     string   `json:"data,omitempty"`     // the next part of an exported file
 	Exported int      `json:"exported,omitempty"` // records
@@ -72,9 +75,8 @@ type search struct {
 	matches int
 	state   SearchEvent
 	send    func(SearchEvent) error
-
-	undecoded int   // records
-	decodeErr error // of the last of them
+	gaps    gaps
+	unsent  bool // the scan has passed matches that the viewer did not get
 }
 
 func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
@@ -116,7 +118,9 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 	if s.export != nil {
 		_ = c.audit(auth.Topic(s.Topic), fmt.Sprintf("export of %d records as %s", s.export.records, s.Export), err) // the state has the error
 	}
-	s.state.Next = s.scan.next
+	if !s.unsent && (err == nil || s.export == nil || s.export.part.Len() == 0) { // or a continuation would skip matches
+		s.state.Next, s.state.TopicID = s.scan.next, s.scan.topic.ID.String()
+	}
 	_ = s.progress() // the viewer may have gone
 }
 
@@ -153,6 +157,7 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 	for moved := time.Now(); ; {
 		switch {
 		case !s.Follow && len(s.scan.unread()) == 0:
+			s.gaps.records[gapUnstable] = s.scan.unstable
 			return "complete", nil
 		case !s.Follow && s.matches >= s.Limit:
 			return "limit", nil
@@ -169,6 +174,7 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 		throttled := errors.Is(err, quota.ErrExceeded)
 		for i := range found {
 			if err := s.send(SearchEvent{Record: &found[i]}); err != nil {
+				s.unsent = true
 				return "", err
 			}
 		}
@@ -204,13 +210,11 @@ func (s *search) progress() error {
 	if s.export != nil && e.Error == "" {
 		e.Data, e.Exported, e.Warnings = s.export.take(), s.export.records, s.export.warnings()
 	}
-	if s.undecoded > 0 {
-		e.Warnings = append(e.Warnings, fmt.Sprintf("%d of the records could not be decoded, so only their bytes were used: %.500s", s.undecoded, s.decodeErr))
-	}
-	if s.scan.expired > 0 {
-		e.Warnings = append(e.Warnings, fmt.Sprintf("Up to %d of the records were deleted before they could be read.", s.scan.expired))
-	}
-	return s.send(e)
+	s.gaps.records[gapDeleted] = s.scan.expired
+	e.Partial, e.Warnings = s.gaps.partial(), append(e.Warnings, s.gaps.warnings()...)
+	err := s.send(e)
+	s.unsent = s.unsent || err != nil && e.Data != ""
+	return err
 }
 
 // round reads once from each leader. Each partition gets a share of the matches, so that a
@@ -249,9 +253,7 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 			taken[r.Partition]++
 			found = append(found, shown.record(ctx, &decoded, &s.filter))
 		}
-		if err := decoded.failure(); err != nil {
-			s.undecoded, s.decodeErr = s.undecoded+1, err
-		}
+		s.gaps.add(&decoded)
 		s.state.Scanned++
 		s.state.Bytes += int64(len(r.Key) + len(r.Value))
 		return true

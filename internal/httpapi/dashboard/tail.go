@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -21,7 +20,6 @@ import (
 
 const (
 	maxTail      = 50   // records
-	maxAcross    = 32   // partitions that are read together
 	maxSearched  = 1000 // offsets of a partition, after which no further stretch is read
 	maxShown     = 2048 // bytes of a key or value
 	maxBinary    = 64   // bytes of one that is no text
@@ -49,7 +47,6 @@ type stretch struct {
 	next, until int64
 	from        int64 // where this stretch began
 	records     int   // found in this and the later stretches
-	sparse      bool  // transactions take up some of its offsets
 }
 
 // tailing is one search for the last records of a topic.
@@ -69,6 +66,18 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	if err != nil {
 		return nil, err
 	}
+	details, err := k.topic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := details.Partitions[partition]; partition >= 0 && !ok {
+		return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, partition)}
+	}
+	var latest latestTimes
+	if partition < 0 && len(details.Partitions) > maxAcross {
+		// Before the ends, or in a busy topic every partition would seem to have newer records.
+		latest = listLatestTimes(ctx, adm, topic)
+	}
 	list := adm.ListEndOffsets
 	if level == kgo.ReadCommitted() {
 		list = adm.ListCommittedOffsets
@@ -78,31 +87,21 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 		return nil, fmt.Errorf("get the end of topic %q: %w", topic, err)
 	}
 	starts, _ := adm.ListStartOffsets(ctx, topic)
-	if o, ok := ends.Lookup(topic, -1); ok && errors.Is(o.Err, kerr.UnknownTopicOrPartition) || len(ends[topic]) == 0 {
-		return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
-	}
 	found := &Tail{At: k.now().UnixMilli(), Records: []Record{}}
-	if partition < 0 && len(ends[topic]) > maxAcross {
-		found.Cut = fmt.Sprintf("the topic has more than %d partitions: choose one", maxAcross)
-		return found, nil
-	}
-	if _, ok := ends.Lookup(topic, partition); partition >= 0 && !ok {
-		return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, partition)}
-	}
 	stretches, unread := make(map[int32]*stretch), 0
-	for index, end := range ends[topic] {
-		switch start := clientutil.Offset(starts, topic, index); {
+	for index := range details.Partitions {
+		switch start, end := clientutil.Offset(starts, topic, index), clientutil.Offset(ends, topic, index); {
 		case partition >= 0 && index != partition:
-		case end.Err != nil || start == nil:
+		case end == nil || start == nil:
 			unread++
-		case *start < end.Offset:
-			stretches[index] = &stretch{start: *start, from: end.Offset}
+		case *start < *end:
+			stretches[index] = &stretch{start: *start, from: *end}
 		}
 	}
 	t := tailing{kafkaSide: k, topic: topic, count: count, level: level, found: found}
-	failed, err := t.search(ctx, stretches)
+	failed, err := t.searchNewestFirst(ctx, stretches, latest)
 	if unread += failed; unread > 0 {
-		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(ends[topic]))
+		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(details.Partitions))
 	}
 	// A look-up outlasts the request, so that a registry that hangs is noticed and then left alone.
 	ctx, cancel := dial.WithTimeout(context.WithoutCancel(ctx), decodeTimeout)
@@ -113,11 +112,9 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	return found, err
 }
 
-// search reads the last offsets of partitions, and ever larger stretches before them where markers
-// and aborted records leave too few. It returns how many partitions it could not read.
+// search reads the last offsets of partitions, and ever larger stretches before them where markers,
+// aborted records and compaction leave too few. It returns how many partitions it could not read.
 func (t *tailing) search(ctx context.Context, stretches map[int32]*stretch) (unread int, err error) {
-	ctx, cancel := dial.WithTimeout(ctx, askTimeout/2)
-	defer cancel()
 	for size, searched := int64(t.count), int64(0); len(stretches) > 0; size, searched = 4*size, searched+size {
 		if searched >= maxSearched {
 			t.found.Cut = fmt.Sprintf("only the last %d offsets of each partition were searched", searched)
@@ -125,7 +122,7 @@ func (t *tailing) search(ctx context.Context, stretches map[int32]*stretch) (unr
 		}
 		for _, w := range stretches {
 			w.until, w.from = w.from, max(w.start, w.from-size)
-			w.next, w.sparse = w.from, t.level == kgo.ReadCommitted()
+			w.next = w.from
 		}
 		if err := t.read(ctx, stretches); err != nil {
 			return 0, err
@@ -134,7 +131,7 @@ func (t *tailing) search(ctx context.Context, stretches map[int32]*stretch) (unr
 			if w.next < w.until {
 				unread++
 			}
-			return w.next < w.until || !w.sparse || w.records >= t.count || w.from == w.start
+			return w.next < w.until || w.records >= t.count || w.from == w.start
 		})
 	}
 	return unread, nil
@@ -157,7 +154,7 @@ func (t *tailing) read(ctx context.Context, stretches map[int32]*stretch) error 
 		return fmt.Errorf("make a Kafka client: %w", err)
 	}
 	defer client.Close()
-	for len(next) > 0 && t.found.bytes < maxTailBytes && ctx.Err() == nil && !t.unpacker.refused.Load() {
+	for len(next) > 0 && t.mayRead(ctx) {
 		short, cancel := context.WithTimeout(ctx, silence)
 		fetches := client.PollRecords(short, maxTail)
 		silent := short.Err() != nil && fetches.NumRecords() == 0
@@ -183,12 +180,12 @@ func (t *tailing) read(ctx context.Context, stretches map[int32]*stretch) error 
 	return nil
 }
 
+func (t *tailing) mayRead(ctx context.Context) bool {
+	return t.found.bytes < maxTailBytes && ctx.Err() == nil && !t.unpacker.refused.Load()
+}
+
 func (t *tailing) add(w *stretch, r *kgo.Record) {
-	switch {
-	case r.Offset >= w.until:
-	case r.Attrs.IsControl():
-		w.sparse = true
-	default:
+	if r.Offset < w.until && !r.Attrs.IsControl() {
 		w.records++
 		t.records = append(t.records, r)
 	}

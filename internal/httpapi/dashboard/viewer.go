@@ -30,6 +30,7 @@ var rules = map[string]rule{
 	"/api/dashboard/state":        {auth.Describe, auth.ClusterType, ""},
 	"/api/dashboard/figures":      {auth.Describe, auth.ClusterType, ""},
 	"/api/dashboard/offsets":      {auth.Describe, auth.TopicType, "topic"},
+	"/api/dashboard/subjects":     {auth.Describe, auth.TopicType, "topic"},
 	"/api/dashboard/records":      {auth.Read, auth.TopicType, "topic"},
 	"/api/dashboard/group":        {auth.Describe, auth.GroupType, "name"},
 	"/api/dashboard/groups":       {},

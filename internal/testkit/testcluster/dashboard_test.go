@@ -155,7 +155,7 @@ func TestDashboard(t *testing.T) {
 func TestDashboardWithoutLastRecord(t *testing.T) {
 	t.Parallel()
 	c, _ := StartCompacted(t)
-	for path, want := range map[string]int{"records?topic=table": 3, "records?topic=table&partition=0": 1, "records?topic=table&partition=0&count=1": 0} {
+	for path, want := range map[string]int{"records?topic=table": 3, "records?topic=table&partition=0": 1, "records?topic=table&partition=0&count=1": 1} {
 		var tail dashboard.Tail
 		if code := board(t, c.Member(1), path, &tail); code != 200 || tail.Cut != "" || len(tail.Records) != want {
 			t.Errorf("%s: %d %+v, want %d records", path, code, tail, want)

@@ -133,6 +133,7 @@ var routeCases = []webCase{
 	{route: "GET /api/dashboard/access", needs: describeCluster, nodeOnly: true},
 	{route: "GET /api/dashboard/settings", path: "/api/dashboard/settings?topic=$TOPIC", needs: allOf(onTopic(opDescribeConfigs)), nodeOnly: true},
 	{route: "GET /api/dashboard/offsets", path: "/api/dashboard/offsets?topic=$TOPIC", needs: allOf(onTopic(opDescribe)), nodeOnly: true},
+	{route: "GET /api/dashboard/subjects", path: "/api/dashboard/subjects?topic=$TOPIC", needs: allOf(onTopic(opDescribe)), nodeOnly: true},
 	{route: "GET /api/dashboard/records", path: "/api/dashboard/records?topic=$TOPIC", needs: allOf(onTopic(opRead)), nodeOnly: true},
 	{route: "GET /api/dashboard/group", path: "/api/dashboard/group?name=$GROUP", needs: allOf(onGroup(opDescribe)), nodeOnly: true},
 	{route: "GET /api/dashboard/groups", nodeOnly: true},                       // testListingsAreFiltered

@@ -16,8 +16,9 @@ export function h(tag, props, ...children) {
 }
 
 // plain spells out the characters that would reorder or hide the text beside them.
-export const plain = (value) => value.replace(/[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
-  (c) => "<U+" + c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0") + ">");
+export const plain = (value) => value.replace(/[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g, codePoint);
+
+export const codePoint = (c) => "<U+" + c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0") + ">";
 
 export function append(e, children) {
   for (const c of [children].flat(Infinity)) if (c !== null && c !== undefined && c !== false) e.append(typeof c === "string" ? plain(c) : c);

@@ -27,12 +27,13 @@ function askExport(request) {
     h("p", {}, "The file gets every record that matches the current search, including those that the page does not list."), field("Format", format, hint), status, notes,
   ], async () => {
     const name = `${request.topic}.${formats[format.value].extension}`, ended = new AbortController();
-    let file = new Blob(), summary = "";
+    let file = new Blob(), summary = "", partial = false;
     try {
       for await (const e of searchEvents({ ...request, export: format.value }, AbortSignal.any([closed.signal, ended.signal]))) {
         if (e.end && e.end !== "complete") throw new Error(e.error);
         if (e.data) file = new Blob([file, e.data]);
         if (file.size > maxBytes) throw new Error("The file would exceed 1 GiB. Narrow the search, or use raftsman consume.");
+        partial = Boolean(e.partial);
         summary = `${plural(e.exported ?? 0, "record")}, ${bytes(file.size)}`;
         text(status, `${Math.floor(100 * e.done / (e.total || 1))} % searched: ${summary}`);
         put(notes, String(e.warnings), () => e.warnings?.map((w) => h("p", { class: "note" }, w)));
@@ -47,7 +48,7 @@ function askExport(request) {
     const address = URL.createObjectURL(file);
     closed.signal.addEventListener("abort", () => URL.revokeObjectURL(address));
     h("a", { href: address, download: name }).click();
-    text(status, `Exported ${summary}, to ${name}.`);
+    text(status, `Exported ${summary}, to ${name}.${partial ? " The file may lack matching records." : ""}`);
     return true;
   });
   dialog.addEventListener("close", () => closed.abort());

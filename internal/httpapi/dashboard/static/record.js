@@ -1,4 +1,4 @@
-import { h, badge, bytes, count, href, link, time } from "./dom.js";
+import { h, badge, bytes, codePoint, count, href, link, time } from "./dom.js";
 
 /**
  * A key, a value or a part of a header: see Text in record.go.
@@ -13,7 +13,7 @@ export function record(topic, r, noValue = "no value: a tombstone") {
   return h("li", { "data-key": r.partition + "/" + r.offset, "data-time": r.time },
     link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1 }), r.partition + " / " + count(r.offset)),
     h("time", {}, time(r.time)),
-    h("p", { class: "record-key" }, r.key ? inline(r.key.json || r.key) : h("span", { class: "dim" }, "no key")),
+    h("p", { class: "record-key" }, key(r.key)),
     h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, noValue),
       r.headers && h("p", { class: "headers" }, r.headers.map((x) => h("span", {}, inline(x.key), "=", x.value ? inline(x.value) : "null"))),
       ["key", "value"].map((part) => r[part]?.error && h("p", { class: "note" }, "The " + part + " can't be decoded: " + r[part].error))),
@@ -24,19 +24,32 @@ export function record(topic, r, noValue = "no value: a tombstone") {
  * Returns a part of a text with its matches highlighted.
  * @param {Text} t
  */
-function marked(t, from = 0, to = t.text.length) {
+function marked(t, from = 0, to = t.text.length, show = (text) => text) {
   const parts = [];
   for (const mark of (t.marks || []).toSorted((a, b) => a[0] - b[0])) {
     const start = Math.max(mark[0], from), end = Math.min(mark[1], to);
     if (start >= end) continue;
-    parts.push(t.text.slice(from, start), h("mark", {}, t.text.slice(start, end)));
+    parts.push(show(t.text.slice(from, start)), h("mark", {}, show(t.text.slice(start, end))));
     from = end;
   }
-  return [parts, t.text.slice(from, to)];
+  return [parts, show(t.text.slice(from, to))];
 }
 
+// visible marks spaces, and spells out other whitespace and characters that have no width.
+const visible = (text) => text.replace(/[^\S ]|[\u00ad\u034f\u180e\u200b-\u200d\u2060-\u2064\u2800\u3164]/g, codePoint)
+  .split(/( +)/).map((part, i) => (i % 2 ? h("span", { class: "spaces" }, part) : part));
+
 /** @param {Text} t */
-const inline = (t) => h("code", {}, t.hex && "0x", marked(t), t.cut && "…");
+const inline = (t) => h("code", {}, t.hex && "0x", marked(t, 0, t.text.length, visible), t.cut && "…");
+
+/**
+ * Keys that differ only in JSON's optional spaces are different keys, so those spaces are shown.
+ * @param {Text | null} t
+ */
+function key(t) {
+  if (!t?.bytes && !t?.json) return h("span", { class: "dim" }, t ? "empty key" : "no key");
+  return inline(t.json && (t.format || t.text.replace(tokens, "") === "") ? t.json : t);
+}
 
 /** @param {Text} t */
 function value(t) {

@@ -1,4 +1,4 @@
-import { h, put, badge, bytes, href, plural, span } from "./dom.js";
+import { h, put, badge, bytes, count, href, plural, span } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { asOf, cutNote } from "./parts.js";
 import { field, go, heading, input, place, select, valuesOf, where } from "./forms.js";
@@ -9,7 +9,6 @@ import { exportButton } from "./export.js";
 import { searchEvents } from "./search-stream.js";
 
 const starts = [["latest", "the latest"], ["start", "the beginning"], ["offset", "an offset"], ["time", "a time"], ["end", "now on"]];
-const maxLive = 32; // partitions of the view of the latest records: see tail.go
 const maxKept = 1000; // records on the page
 
 // records browses, searches and follows a topic. The address holds all that was asked for.
@@ -29,20 +28,18 @@ export function records(main, query) {
   h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
   h("button", { type: "submit", class: "primary" }, "Search"));
   const parts = { status: h("div", { class: "bar status" }), note: h("div", { class: "notes" }), list: h("ol", { class: "records" }) };
-  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && exportButton(request(topic, q, "start")), produceAction(topic)),
+  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && exportButton(request(topic, q)), produceAction(topic)),
     h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, recordHeadings(), parts.list));
-  const live = q.from === "latest" && (q.partition || partitions <= maxLive);
-  return { title: "Records of " + topic, search: key, update() {}, ...(live ? latest : search)(topic, q, parts) };
+  return { title: "Records of " + topic, search: key, update() {}, ...(q.from === "latest" ? latest : search)(topic, q, parts) };
 }
 
 /**
  * Turns the page's query into a search.
  * @param {string} topic
  * @param {Record<string, string>} q
- * @param {string} latest where to start if the page shows the latest records
  */
-const request = (topic, q, latest) => ({
-  topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? latest : where({ at: "", ...q }),
+const request = (topic, q) => ({
+  topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "start" : where({ at: "", ...q }),
   key: q.key, value: q.value, field: q.field, header: q.header, read_committed: q.isolation === "read_committed",
 });
 
@@ -79,6 +76,14 @@ function latest(topic, q, { status, note, list }) {
 
 const endings = { complete: "The search is complete.", limit: "There may be more.", bytes: "A search reads at most 4 GiB at a time.", stopped: "Stopped." };
 
+// ending calls a search complete only if it has checked every record of the topic.
+function ending(end, partial, q) {
+  if (end !== "complete") return endings[end];
+  if (partial) return "Some records could not be searched, so matches may be missing.";
+  if (q.from === "start" && !q.partition) return endings.complete;
+  return "Searched " + (q.partition ? "partition " + q.partition + " " : "") + "from the " + (q.from === "start" ? "beginning" : "given " + q.from) + " to the end.";
+}
+
 // search has the node read the topic. Leaving the page ends the request, and so the reading.
 function search(topic, q, { status, note, list }) {
   const follow = Boolean(q.follow) || q.from === "end";
@@ -86,15 +91,17 @@ function search(topic, q, { status, note, list }) {
   const button = h("button", { type: "button", onclick: () => (running ? running.abort() : run()) });
   status.append(bar, said, h("span", { class: "grow" }), button);
   let running = null, next = null, found = 0, scanned = 0, read = 0;
+  let topicID = "", partial = false, warnings = []; // of the requests that this one continues
 
   function tell(e) {
     bar.max = e.total || 1;
     bar.value = e.end === "complete" ? bar.max : e.done || 0;
-    status.dataset.end = e.end || "";
-    said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + (endings[e.end] || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
+    status.dataset.end = e.end === "complete" && (partial || e.partial) ? "partial" : e.end || "";
+    said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + (ending(e.end, partial || e.partial, q) || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
     button.textContent = e.end ? (next ? "Continue" : "Search again") : "Stop";
     button.hidden = e.end === "complete";
-    put(note, String([e.error, e.warnings]), () => [e.error && h("p", { class: "problem", role: "alert" }, e.error), e.warnings?.map(cutNote)]);
+    const notes = [...warnings, ...(e.warnings || []), found > maxKept && "The page lists only the last " + count(maxKept) + " matches."];
+    put(note, String([e.error, notes]), () => [e.error && h("p", { class: "problem", role: "alert" }, e.error), notes.map(cutNote)]);
   }
 
   function add(r) {
@@ -111,11 +118,12 @@ function search(topic, q, { status, note, list }) {
     if (!next) {
       list.replaceChildren();
       found = scanned = read = 0;
+      [partial, warnings] = [false, []];
     }
     let state = { scanned: 0, bytes: 0 };
     tell(state);
     try {
-      for await (const e of searchEvents({ ...request(topic, q, "-1"), next, follow, limit: q.one && !next ? 1 : 0 }, mine.signal)) {
+      for await (const e of searchEvents({ ...request(topic, q), next, topic_id: next && topicID, follow, limit: q.one && !next ? 1 : 0 }, mine.signal)) {
         if (e.record) add(e.record);
         else tell((state = e));
       }
@@ -126,6 +134,8 @@ function search(topic, q, { status, note, list }) {
     tell(state);
     scanned += state.scanned;
     read += state.bytes;
+    topicID = state.topic_id;
+    if (state.partial) [partial, warnings] = [true, [...warnings, ...state.warnings.map((w) => "Before match " + count(found + 1) + ": " + w)]];
   }
   run();
   const end = () => running?.abort();

@@ -3,7 +3,7 @@ import { send } from "./forms.js";
 /**
  * A line of a search's response: see SearchEvent in search.go.
  * @typedef {{record?: object, scanned: number, done: number, total: number, end?: string, error?: string,
- *   data?: string, exported?: number, warnings?: string[]}} SearchEvent
+ *   data?: string, exported?: number, partial?: boolean, warnings?: string[]}} SearchEvent
  */
 
 /**

@@ -2,6 +2,7 @@ import { h, href, link, put } from "./dom.js";
 import { store } from "./store.js";
 import { Table } from "./table.js";
 import { action, area, ask, field, get, go, input, pairs, post, select } from "./forms.js";
+import { schemaFields } from "./produce-schema.js";
 
 const number = (name, props) => input(name, { type: "number", min: 1, placeholder: "the default", ...props });
 
@@ -18,13 +19,18 @@ export const growAction = (topic) => action("Add partitions", () => ask("Add par
 ], (v) => post("alter-topic", { topic, partitions: Number(v.partitions) })));
 
 export const produceAction = (topic) => action("Produce", () => {
-  const written = h("p", { role: "status" });
+  const written = h("p", { role: "status" }), schemas = schemaFields(topic);
   ask("Produce a record to " + topic, "Produce", [
-    field("Key", input("key", { placeholder: "none" })), field("Value", area("value", { rows: 6 })),
+    field("Key", input("key", { placeholder: "none" })), schemas.key.element, field("Value", area("value", { rows: 6 })), schemas.value.element,
     h("label", { class: "check" }, h("input", { type: "checkbox", name: "tombstone" }), " No value: a tombstone"),
     field("Headers", area("headers", { rows: 2 }), "NAME=VALUE on each line."), field("Partition", number("partition", { min: 0, placeholder: "by key" })), written,
   ], async (v) => {
-    const r = await post("produce", { topic, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null });
+    put(written, "", () => null);
+    await schemas.loaded;
+    const r = await post("produce", {
+      topic, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
+      key_schema: v.key ? schemas.key.choice() : null, value_schema: v.tombstone ? null : schemas.value.choice(),
+    });
     put(written, r.partition + "/" + r.offset, () => "Written to partition " + r.partition + " at offset " + r.offset + ".");
     return true;
   });

@@ -1,0 +1,96 @@
+package dashboard
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
+)
+
+type operandKind int
+
+const (
+	textKind operandKind = iota
+	numberKind
+	dateKind // with or without a time of day
+	clockKind
+	durationKind
+)
+
+// operand is the value of one side of a comparison. The zero operand is text.
+type operand struct {
+	kind operandKind
+	at   time.Time // of a date, a time of day or a duration
+
+	// A number is sign × 0.digits × 10^exponent, so that none is rounded.
+	sign     int
+	digits   string // without zeros at either end
+	exponent int64
+	code     bool // written like 007 or +49, where the spelling may matter
+}
+
+const maxTimeLength = 80
+
+var numberSyntax = regexp.MustCompile(`^[-+]?(\d*)(?:\.(\d*))?(?:[eE]([-+]?\d{1,18}))?$`)
+
+func parseOperand(text string) operand {
+	if n, ok := parseNumber(text); ok {
+		return n
+	}
+	if len(text) > maxTimeLength || !strings.ContainsAny(text, "0123456789") {
+		return operand{}
+	}
+	if i := strings.IndexByte(text, ':'); i == 1 || i == 2 {
+		for _, layout := range []string{time.TimeOnly, "15:04", "15:04:05Z07:00", "15:04Z07:00"} {
+			if at, err := time.Parse(layout, text); err == nil {
+				return operand{kind: clockKind, at: at}
+			}
+		}
+	} else if strings.ContainsAny(text, ":T") { // ParseDate is slow to refuse a text
+		if at, _, ok := units.ParseDate(text, time.UTC); ok {
+			return operand{kind: dateKind, at: at}
+		}
+	} else if at, err := time.Parse(time.DateOnly, text); err == nil {
+		return operand{kind: dateKind, at: at}
+	} else if d, err := time.ParseDuration(text); err == nil {
+		return operand{kind: durationKind, at: time.Time{}.Add(d)}
+	}
+	return operand{}
+}
+
+func parseNumber(text string) (operand, bool) {
+	n := operand{kind: numberKind, sign: 1}
+	if strings.HasPrefix(text, "-") {
+		n.sign = -1
+	}
+	switch strings.TrimLeft(text, "+-") {
+	case "Infinity", "Inf", "inf":
+		n.exponent, n.code = math.MaxInt64, true
+		return n, true
+	}
+	m := numberSyntax.FindStringSubmatch(text)
+	if m == nil || m[1] == "" && m[2] == "" {
+		return operand{}, false
+	}
+	whole, fraction := m[1], m[2]
+	digits := strings.TrimLeft(whole+fraction, "0")
+	if digits == "" {
+		n.sign = 0
+	}
+	exponent, _ := strconv.ParseInt(cmp.Or(m[3], "0"), 10, 64) // 18 digits fit
+	n.digits, n.exponent = strings.TrimRight(digits, "0"), exponent+int64(len(digits)-len(fraction))
+	n.code = text[0] == '+' || len(whole) > 1 && whole[0] == '0'
+	return n, true
+}
+
+// compare orders two operands of the same kind, other than text.
+func (a operand) compare(b operand) int {
+	if a.kind != numberKind {
+		return a.at.Compare(b.at)
+	}
+	return cmp.Or(cmp.Compare(a.sign, b.sign), a.sign*cmp.Or(cmp.Compare(a.exponent, b.exponent), strings.Compare(a.digits, b.digits)))
+}
