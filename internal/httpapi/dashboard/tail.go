@@ -25,7 +25,7 @@ const (
 	maxBinary    = 64   // bytes of one that is no text
 	maxHeaders   = 16
 	maxTailBytes = 32 << 20 // read for one tail
-	maxUnpacked  = 8 << 20  // decompressed for one tail
+	maxUnpacked  = 8 << 20  // decompressed, that one tail holds at a time
 
 	decodeTimeout = 6 * time.Second // longer than a request to the schema registry
 

@@ -6,16 +6,18 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
 	maxAcross   = 32 // partitions that are read together
-	firstAcross = 4  // of a wider topic; each further group is twice as large
+	firstAcross = 4  // of a wider topic; the groups grow while their batches are small
 	rankTimeout = 2 * time.Second
 )
 
@@ -47,7 +49,7 @@ func (t *tailing) searchNewestFirst(ctx context.Context, stretches map[int32]*st
 	rest := slices.SortedFunc(maps.Keys(stretches), func(a, b int32) int {
 		return cmp.Or(cmp.Compare(latest.of(b), latest.of(a)), cmp.Compare(a, b))
 	})
-	for size := firstAcross; len(rest) > 0 && t.mayRead(ctx); size = min(2*size, maxAcross) {
+	for size := firstAcross; len(rest) > 0 && t.mayRead(ctx); {
 		group := make(map[int32]*stretch)
 		for ; len(rest) > 0 && len(group) < size; rest = rest[1:] {
 			group[rest[0]] = stretches[rest[0]]
@@ -57,10 +59,26 @@ func (t *tailing) searchNewestFirst(ctx context.Context, stretches map[int32]*st
 			return 0, err
 		}
 		unread += failed
+		if t.unpacker.used.Swap(detach(t.records)) < maxUnpacked/4 {
+			size = min(2*size, maxAcross)
+		}
 		if len(t.records) == t.count {
 			oldest := t.records[t.count-1].Timestamp.UnixMilli()
 			rest = slices.DeleteFunc(rest, func(p int32) bool { return latest.of(p) <= oldest })
 		}
 	}
 	return unread + len(rest), nil
+}
+
+// detach replaces records with copies, so that their batches can be freed. It returns their size.
+func detach(records []*kgo.Record) (size int64) {
+	for i, r := range records {
+		own := *r
+		own.Key, own.Value, own.Headers = slices.Clone(r.Key), slices.Clone(r.Value), nil
+		for _, h := range r.Headers {
+			own.Headers = append(own.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})
+		}
+		records[i], size = &own, size+int64(recordSize(r))
+	}
+	return size
 }

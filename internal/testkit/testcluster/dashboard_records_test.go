@@ -32,12 +32,17 @@ func TestDashboardTailOfWideTopic(t *testing.T) {
 	c := Start(t, 1, nil)
 	client, began := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())), time.Now()
 	c.create(t, kadm.NewClient(client), "wide", 60)
-	written := 0
+	written, padding := 0, make([]byte, 100<<10) // in all, more than a tail unpacks at a time
 	for _, spread := range []int{60, 1, 7} {
 		var records []*kgo.Record
 		for i := range 120 {
 			written++
 			records = append(records, &kgo.Record{Topic: "wide", Partition: int32(59 - i%spread), Value: fmt.Append(nil, written), Timestamp: began.Add(time.Duration(written) * time.Millisecond)})
+		}
+		if spread == 60 {
+			for _, r := range records {
+				r.Key = padding
+			}
 		}
 		mustSucceed(t, client.ProduceSync(t.Context(), records...).FirstErr())
 		tail, _ := whole(t, c.Member(1), "records?topic=wide", func(tail dashboard.Tail) bool {

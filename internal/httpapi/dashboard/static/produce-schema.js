@@ -25,12 +25,12 @@ export function schemaFields(topic) {
 
 /** @param {string} part */
 function partFields(part) {
-  const encoding = select(`${part}_encoding`, [["text", "plain text"], ["subject", "a subject"], ["id", "a schema id"]]);
+  const encoding = select(`${part}_encoding`, [["text", "plain text"], ["subject", "by subject"], ["id", "by schema id"]]);
   const subject = input(`${part}_subject`, { required: true }), id = input(`${part}_id`, { type: "number", min: 1, required: true });
   const version = input(`${part}_version`, { type: "number", min: 1, placeholder: "the latest" }), message = input(`${part}_message`, { placeholder: "the first" });
   const hint = h("small");
   const element = h("div", { class: "field", hidden: true }, h("div", { class: "columns" },
-    field(`Encode the ${part} with`, encoding), field("Subject", subject), field("Version", version), field("Schema id", id), field("Protobuf message", message)), hint);
+    field(part === "key" ? "Key encoding" : "Value encoding", encoding), field("Subject", subject), field("Version", version), field("Schema id", id), field("Protobuf message", message)), hint);
   /** @type {Subject & Latest} */
   let known = {};
 
