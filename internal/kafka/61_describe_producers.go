@@ -13,7 +13,9 @@ import (
 
 // DescribeProducers (key 61), version 0 (KIP-664)
 //
-// The producers that a partition remembers, with their open transactions, asked of its leader.
+// The producers that a partition remembers, with their open transactions. Any replica answers with
+// what it has applied. Raftsman's own clients get only the leader's answer: from a follower that lags, a
+// backup could miss a restore in progress, and a mirror an open transaction.
 
 func (s *Server) describeProducers(ctx context.Context, x *exchange, req *kmsg.DescribeProducersRequest) {
 	var all []asked
@@ -41,6 +43,9 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 			part, err := s.authorizedPartition(x, t.Topic, index)
 			if errors.Is(err, kerr.UnknownTopicOrPartition) {
 				err = cmp.Or(checkTopicName(t.Topic), err)
+			}
+			if err == nil && x.fromOwnClient() {
+				_, err = leading(part, -1)
 			}
 			var producers []ProducerInfo
 			if err == nil {

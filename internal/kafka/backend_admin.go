@@ -145,7 +145,7 @@ type PartitionAdmin interface {
 	// and returns the log start when that is committed. It blocks until then.
 	// Errors: OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, NOT_LEADER_OR_FOLLOWER.
 	DeleteRecords(ctx context.Context, offset int64) (logStart int64, err error)
-	// Producers are the idempotent producers that the partition remembers, by id.
+	// Producers are the idempotent producers that this replica remembers, by id. It need not lead.
 	Producers() ([]ProducerInfo, error)
 	// Mirrored reports whether the partition is copied from another cluster, and not yet promoted.
 	Mirrored() bool

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,10 @@ type exchange struct {
 	out   response
 	ready bool // under queue.mu
 }
+
+// fromOwnClient reports whether a command or a mirror has sent the request. Their client ids have had
+// this prefix in every release, and gateways pass it on.
+func (x *exchange) fromOwnClient() bool { return strings.HasPrefix(x.clientID, "raftsman-") }
 
 // response is an encoded frame: pieces of head, a pooled buffer, with slices
 // of the log between them. The zero response is no response at all.

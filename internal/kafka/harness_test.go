@@ -128,6 +128,15 @@ func (c *rawClient) send(req kmsg.Request, version int16) int32 {
 	return c.next
 }
 
+// sendAs is send with another client id.
+func (c *rawClient) sendAs(clientID string, req kmsg.Request, version int16) int32 {
+	c.t.Helper()
+	c.next++
+	req.SetVersion(version)
+	c.write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, c.next))
+	return c.next
+}
+
 func (c *rawClient) write(b []byte) {
 	c.t.Helper()
 	c.nc.SetWriteDeadline(time.Now().Add(patience))

@@ -274,8 +274,5 @@ func (p *memPartition) DeleteRecords(_ context.Context, offset int64) (int64, er
 }
 
 func (p *memPartition) Producers() ([]ProducerInfo, error) {
-	if _, leading := p.Offsets(); !leading {
-		return nil, kerr.NotLeaderForPartition
-	}
 	return []ProducerInfo{{ID: 9, Epoch: 2, LastSequence: 41, LastTime: 1_700_000_000_000, CoordinatorEpoch: -1, OpenAt: -1}}, nil
 }

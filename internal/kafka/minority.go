@@ -3,7 +3,6 @@ package kafka
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,7 +100,7 @@ func (x *exchange) pointElsewhere(resp kmsg.Response) {
 	}
 	switch r := resp.(type) {
 	case *kmsg.MetadataResponse: // the nodes on the other side may have lost only their registrations
-		if strings.HasPrefix(x.clientID, "raftsman-") {
+		if x.fromOwnClient() {
 			return // the commands choose their node, and must not wait for lost machines during a recovery
 		}
 		for _, b := range x.conn.srv.backend.Absent(x.conn.listener) {

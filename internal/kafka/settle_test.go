@@ -77,7 +77,7 @@ func TestReadsWaitForElections(t *testing.T) {
 			for i := range leaderReads([16]byte{}) {
 				r := startElecting(t, c.elected, c.wait)
 				l, client := leaderReads(topicID(r, "t"))[i], r.dial()
-				id := client.send(l.req, l.version)
+				id := client.sendAs("raftsman-cli", l.req, l.version) // followers describe their producers to others
 				if c.wait == time.Hour {
 					testwait.True(t, l.name+" waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 				}

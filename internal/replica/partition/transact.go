@@ -98,10 +98,10 @@ type Producer struct {
 	OpenAt           int64
 }
 
-// Producers lists the idempotent producers by id. It fails with ErrNotLeader or ErrRefilling; the
-// latter is how a backup notices a restore in progress.
+// Producers lists the idempotent producers that this replica has applied, by id. It fails with ErrNotLeader
+// once it is closed, or with ErrRefilling, which is how a backup notices a restore in progress.
 func (p *Partition) Producers() ([]Producer, error) {
-	if _, leading := p.Offsets(); !leading {
+	if p.Closed() {
 		return nil, ErrNotLeader
 	}
 	p.applyMu.Lock()
