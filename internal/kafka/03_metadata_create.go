@@ -111,7 +111,7 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 		}
 		select {
 		case <-under.done:
-			if tried[unknown[i]] = creationError(under.err); under.err == nil {
+			if tried[unknown[i]] = x.creationError(under.err); under.err == nil {
 				delete(tried, unknown[i])
 				waited[unknown[i]] = nil
 			}
@@ -127,7 +127,10 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 
 // creationError is what a client is told that has waited for a topic: an error
 // that it retries, if the same may succeed later.
-func creationError(err error) error {
+func (x *exchange) creationError(err error) error {
+	if errors.Is(err, kerr.InvalidReplicationFactor) && !x.fromOwnClient() { // commands report the cause
+		return kerr.UnknownTopicOrPartition // more nodes may start
+	}
 	if code := codeOf(err); code != kerr.UnknownTopicOrPartition.Code && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 		return kerr.LeaderNotAvailable
 	}

@@ -81,20 +81,22 @@ func TestAutoCreate(t *testing.T) {
 // A client waits for the topic that it has created, or is told why there is none.
 func TestAutoCreateUnderWay(t *testing.T) {
 	for _, c := range []struct {
-		name string
+		name string // and the client id
 		fail error
 		want *kerr.Error
 	}{
 		{"created", nil, nil},
 		{"can't now", Errorf(kerr.RequestTimedOut, "etcd is unreachable"), kerr.LeaderNotAvailable},
-		{"can't ever", kerr.InvalidReplicationFactor, kerr.InvalidReplicationFactor},
+		{"too few nodes", Errorf(kerr.InvalidReplicationFactor, "3 of 1"), kerr.UnknownTopicOrPartition},
+		{"raftsman-cli", kerr.InvalidReplicationFactor, kerr.InvalidReplicationFactor},
+		{"can't ever", kerr.InvalidPartitions, kerr.InvalidPartitions},
 		{"unexpected", errors.New("boom"), kerr.UnknownServerError},
 	} {
 		r := newRig(t, func(o *Options) { o.Limits.MetadataWait = time.Minute })
 		release := r.back.holdCreations()
 		client := r.dial()
 		req := metadataReq(true, "x")
-		client.send(req, 9)
+		client.sendAs(c.name, req, 9)
 		r.back.fail(c.fail)
 		release()
 		resp, _ := client.receive(req, 1)
