@@ -18,7 +18,7 @@ func applyThrottles(brokers config.Brokers, topics cluster.TopicMap, setRates fu
 func throttledRate(brokers config.Brokers, topics cluster.TopicMap, side string) int64 {
 	entry, _ := brokers.Broker(side + ".replication.throttled.rate")
 	rate, list := config.Number(entry.Value), side+".replication.throttled.replicas"
-	if rate == math.MaxInt64 { // the default
+	if entry.Null || rate == math.MaxInt64 {
 		return 0
 	}
 	for _, t := range topics.All() {

@@ -19,6 +19,7 @@ func TestThrottledRate(t *testing.T) {
 	check("leader", "5000000", "0:1,0:2", 5000000)
 	check("leader", "0", "*", minCatchUpRate)
 	check("leader", "5000000", "", 0)
+	check("leader", "9223372036854775807", "*", 0)
 	check("follower", "5000000", "*", 0)
 }
 
