@@ -176,6 +176,9 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validate
 		return kafka.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(fixed, ", "))
 	}
 	v := b.Store.View()
+	if err := c.CheckLevel(v.Level.Level); err != nil {
+		return b.alterBrokerError(err)
+	}
 	node, source := int32(0), config.DynamicDefaultBroker
 	if c.Resource.Name != "" {
 		node, source = b.Self, config.DynamicBroker

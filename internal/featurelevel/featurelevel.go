@@ -50,6 +50,8 @@ const (
 	Switches = 7
 	// Queues has the back-off, redrives and counts of lost jobs of share groups, and nodes' claims on their members.
 	Queues = 7
+	// BrokerSettings has auto.leader.rebalance.enable and producer.id.expiration.ms in etcd.
+	BrokerSettings = 7
 )
 
 // Node is a node as its level is judged.

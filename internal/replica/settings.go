@@ -19,8 +19,8 @@ import (
 // is what its flags say.
 func BrokerConfigs(v *cluster.View, node int32, static map[string]string) config.Brokers {
 	return config.Brokers{
-		{Source: config.DynamicBroker, Values: v.Configs[node].Config},
-		{Source: config.DynamicDefaultBroker, Values: v.Configs[0].Config},
+		{Source: config.DynamicBroker, Values: v.Configs[node].Config, Level: v.Level.Level},
+		{Source: config.DynamicDefaultBroker, Values: v.Configs[0].Config, Level: v.Level.Level},
 		{Source: config.StaticBroker, Values: static},
 	}
 }
@@ -51,6 +51,9 @@ func (r *Manager) base(v *cluster.View) partition.Settings {
 		if v.Level.Level >= featurelevel.Evidence && brokers.IgnoresDefault(name) {
 			applyTopicConfig(&s, name, value)
 		}
+	}
+	if e, _ := brokers.Broker(config.ProducerExpiration); v.Level.Level < e.Def.Level || !brokers.Ignores(e.Def.Name) {
+		s.ProducerExpiry = millis(e.Value)
 	}
 	if r.bases.CompareAndSwap(last, &baseSettings{own, all, v.Level.Level, s}) {
 		for _, err := range brokers.Ignored() {
@@ -83,6 +86,9 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	}
 	_, broken := v.Broken["topics/"+topic]
 	doubtful := broken || r.lacksSettings(v)
+	if doubtful && v.Level.Level >= featurelevel.BrokerSettings {
+		s.ProducerExpiry = 0
+	}
 	s.Remote = remoteSettings(v, t, s, doubtful)
 	if m := t.Mirror; v.MirrorLevel() == nil {
 		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State], Generation: m.Generation, Name: m.Name}

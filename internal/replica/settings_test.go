@@ -35,6 +35,7 @@ func TestTopicSettings(t *testing.T) {
 	plain := partition.Settings{
 		SegmentBytes: 1 << 20, SegmentTime: 7 * day, RetentionTime: 7 * day, RetentionBytes: -1, MaxMessageBytes: 1<<20 + 12,
 		CleanupDelete: true, DeleteRetention: day, MinCleanableRatio: 0.5, TimestampAfterMax: time.Hour, MaxRecordBytes: 2147483639, MinInSync: 1,
+		ProducerExpiry: day,
 	}
 	with := func(change func(*partition.Settings)) partition.Settings {
 		s := plain
@@ -63,7 +64,7 @@ func TestTopicSettings(t *testing.T) {
 	check("all", partition.Settings{
 		MaxRecordBytes: 2147483639, MinInSync: 1, SegmentBytes: 20000, SegmentTime: 7 * ms, RetentionTime: -1, RetentionBytes: 100, MaxMessageBytes: 1000, CleanupDelete: true,
 		DeleteRetention: 8 * ms, MinCompactionLag: 9 * ms, MaxCompactionLag: 10 * ms, MinCleanableRatio: 0.25,
-		LogAppendTime: true, TimestampBeforeMax: 1,
+		LogAppendTime: true, TimestampBeforeMax: 1, ProducerExpiry: day,
 	})
 
 	// A later view in which brokers have set something: for this node, and for all.
@@ -115,8 +116,21 @@ func TestTopicSettings(t *testing.T) {
 	check("both", both)
 
 	r.settingsAge.outdated.Store(true)
-	both.RetentionTime, both.MinCompactionLag = -1, Forever
+	both.RetentionTime, both.MinCompactionLag, both.ProducerExpiry = -1, Forever, 0
 	check("both", both)
+}
+
+func TestProducerExpiryFollowsItsLevel(t *testing.T) {
+	check := func(level int, value string, want time.Duration) {
+		t.Helper()
+		v := &cluster.View{Level: cluster.Level{Level: level}, Configs: map[int32]cluster.BrokerConfig{0: {Config: map[string]string{"producer.id.expiration.ms": value}}}}
+		if got := (&Manager{self: 1, log: slog.New(slog.DiscardHandler)}).Settings(v, "t").ProducerExpiry; got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	check(featurelevel.BrokerSettings-1, "1000", 24*time.Hour)
+	check(featurelevel.BrokerSettings, "1000", time.Second)
+	check(featurelevel.BrokerSettings, "long", 0)
 }
 
 // BenchmarkTopicSettings has 10,000 topics and 100 nodes in each view.

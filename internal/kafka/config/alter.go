@@ -62,7 +62,7 @@ func (b Brokers) AlterBroker(set map[string]string, c Change) (map[string]string
 	}
 	for _, name := range slices.Sorted(maps.Keys(next)) {
 		d, ok := Broker(name)
-		if !ok || d.ReadOnly || ForShares(name) && !c.SetsShares() {
+		if !ok || d.ReadOnly || ForShares(name) && !c.SetsShares() || d.Level > 0 && !c.sets(name) {
 			continue // set by another version, or by hand
 		}
 		if err := d.Check(next[name]); err != nil {
@@ -101,6 +101,20 @@ func (c Change) ReadOnly() (names []string) {
 		}
 	}
 	return names
+}
+
+// CheckLevel refuses a change that sets a broker configuration of a higher feature level.
+func (c Change) CheckLevel(level int) (err error) {
+	for _, op := range c.Ops {
+		if d, ok := Broker(op.Name); ok && op.Kind != Delete && err == nil {
+			err = d.checkLevel(level)
+		}
+	}
+	return err
+}
+
+func (c Change) sets(name string) bool {
+	return slices.ContainsFunc(c.Ops, func(op Op) bool { return op.Kind != Delete && op.Name == name })
 }
 
 func (c Change) apply(set map[string]string, find func(string) (*Def, bool), resource string, inherited func(string) string) (map[string]string, error) {

@@ -1,11 +1,19 @@
 package config
 
+import "github.com/raftsman/raftsman/internal/featurelevel"
+
 // Names that Kafka does not have.
 const (
 	// RaiseTwoReplicas is a broker configuration.
 	RaiseTwoReplicas = "raise.two.replicas.enable"
 	// ReplicationFactor can be set for a topic. It is not stored, but starts an operation.
 	ReplicationFactor = "replication.factor"
+)
+
+// Broker configurations that need featurelevel.BrokerSettings.
+const (
+	AutoLeaderRebalance = "auto.leader.rebalance.enable"
+	ProducerExpiration  = "producer.id.expiration.ms"
 )
 
 const inertThreads = "the server sizes its own pools and buffers"
@@ -17,6 +25,8 @@ const inertThreads = "the server sizes its own pools and buffers"
 var brokerTable = []Def{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Doc: "The address that each listener advertises (--kafka-advertise, --kafka-listener)."},
 	{Name: "auto.create.topics.enable", Type: Boolean, Default: "false", Doc: "Whether a client creates a topic by asking for it (--auto-create-topics)."},
+	{Name: AutoLeaderRebalance, Type: Boolean, Default: "true", Level: featurelevel.BrokerSettings,
+		Doc: "Whether leaderships return to their preferred leaders without an operator's request."},
 	{Name: "background.threads", Type: Int, Default: "10", valid: atLeast(1), Inert: inertThreads, Doc: "Threads for background work."},
 	{Name: "broker.id", Type: Int, ReadOnly: true, Doc: "The node's number (--node-id)."},
 	{Name: "broker.rack", Type: String, ReadOnly: true, Unset: true, Doc: "The node's rack (--rack)."},
@@ -60,6 +70,8 @@ var brokerTable = []Def{
 		Doc: "Partitions of __consumer_offsets, when it is made (--offsets-topic-partitions)."},
 	{Name: "offsets.topic.replication.factor", Type: Short, Default: "3", valid: between(1, 9),
 		Doc: "Replicas that __consumer_offsets gets as soon as there are as many nodes (--offsets-topic-replication-factor)."},
+	{Name: ProducerExpiration, Type: Int, Default: "86400000", valid: atLeast(1), Level: featurelevel.BrokerSettings,
+		Doc: "How long a partition remembers an idle producer, if memory allows."},
 	{Name: RaiseTwoReplicas, Type: Boolean, Default: "false",
 		Doc: "Whether a topic that is created with two replicas gets three, which survive the loss of a node (--raise-two-replicas)."},
 	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Unset: true, valid: atLeast(0),

@@ -112,9 +112,9 @@ func TestTopicValues(t *testing.T) {
 // What counts, in order: the topic, the node, all nodes, flags, the default.
 func TestLayers(t *testing.T) {
 	topic := map[string]string{"retention.ms": "1"}
-	own := Layer{DynamicBroker, map[string]string{"log.retention.minutes": "2"}}
-	all := Layer{DynamicDefaultBroker, map[string]string{"log.retention.hours": "3", "log.retention.ms": "4"}}
-	flags := Layer{StaticBroker, map[string]string{"log.retention.ms": "5"}}
+	own := Layer{Source: DynamicBroker, Values: map[string]string{"log.retention.minutes": "2"}}
+	all := Layer{Source: DynamicDefaultBroker, Values: map[string]string{"log.retention.hours": "3", "log.retention.ms": "4"}}
+	flags := Layer{Source: StaticBroker, Values: map[string]string{"log.retention.ms": "5"}}
 	check := func(set map[string]string, b Brokers, want string, source Source, synonyms ...Value) {
 		t.Helper()
 		e, ok := b.Topic(set, "retention.ms")
@@ -130,7 +130,7 @@ func TestLayers(t *testing.T) {
 	check(nil, Brokers{own, all, flags}, "120000", DynamicBroker, two, four, three, five, def)
 	check(nil, Brokers{all, flags}, "4", DynamicDefaultBroker, four, three, five, def)
 	check(nil, Brokers{flags}, "5", StaticBroker, five, def)
-	check(nil, Brokers{{StaticBroker, map[string]string{"log.retention.hours": "-1"}}}, "-1", StaticBroker, Value{"log.retention.hours", "-1", StaticBroker}, def)
+	check(nil, Brokers{{Source: StaticBroker, Values: map[string]string{"log.retention.hours": "-1"}}}, "-1", StaticBroker, Value{"log.retention.hours", "-1", StaticBroker}, def)
 	if e, ok := (Brokers{all}).Topic(nil, "preallocate"); !ok || e.Value != "false" || e.Source != Default {
 		t.Errorf("%+v", e)
 	}
@@ -158,9 +158,9 @@ func TestLayers(t *testing.T) {
 // What etcd holds for brokers may be somebody's typing error: it counts as not set.
 func TestIgnored(t *testing.T) {
 	b := Brokers{
-		{DynamicBroker, map[string]string{"log.retention.ms": "7d", "log.segment.bytes": "1GB", "of.a.later.version": "1"}},
-		{DynamicDefaultBroker, map[string]string{"log.retention.hours": "3", "log.segment.bytes": "0"}},
-		{StaticBroker, map[string]string{"offsets.topic.num.partitions": "50000"}},
+		{Source: DynamicBroker, Values: map[string]string{"log.retention.ms": "7d", "log.segment.bytes": "1GB", "of.a.later.version": "1"}},
+		{Source: DynamicDefaultBroker, Values: map[string]string{"log.retention.hours": "3", "log.segment.bytes": "0"}},
+		{Source: StaticBroker, Values: map[string]string{"offsets.topic.num.partitions": "50000"}},
 	}
 	for name, want := range map[string]string{"retention.ms": "10800000", "segment.bytes": "268435456"} {
 		if e, _ := b.Topic(nil, name); e.Value != want {

@@ -39,6 +39,8 @@ type Def struct {
 	Unset bool
 	// Hidden is listed only where it is set: Kafka 4 does not list it either.
 	Hidden bool
+	// Level is the feature level from which a broker configuration can be set. Below it, some node may ignore it.
+	Level int
 
 	valid  func(string) error  // after the type's own check
 	refuse func(string) string // why a value that Kafka knows is refused here
@@ -65,6 +67,13 @@ func (d *Def) Check(value string) error {
 		if why := d.refuse(value); why != "" {
 			return invalid("Invalid value %s for configuration %s: %s", value, d.Name, why)
 		}
+	}
+	return nil
+}
+
+func (d *Def) checkLevel(level int) error {
+	if level < d.Level {
+		return invalid("%s needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", d.Name, d.Level)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestAlterGroup(t *testing.T) {
-	brokers := Brokers{{DynamicDefaultBroker, map[string]string{"group.consumer.min.session.timeout.ms": "10000"}}}
+	brokers := Brokers{{Source: DynamicDefaultBroker, Values: map[string]string{"group.consumer.min.session.timeout.ms": "10000"}}}
 	f := func(name, value, want string) {
 		t.Helper()
 		set, err := brokers.AlterGroup(nil, Change{Ops: []Op{{Set, name, value}}})

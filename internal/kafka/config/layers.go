@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ type Entry struct {
 type Layer struct {
 	Source Source
 	Values map[string]string
+	Level  int // the cluster's feature level
 }
 
 // Brokers are the layers of a node's own configurations, the first that has a
@@ -60,7 +62,7 @@ func (l Layer) check(name string) error {
 	if d.ReadOnly {
 		return invalid("The broker config %s is read only", name)
 	}
-	return d.Check(l.Values[name])
+	return cmp.Or(d.checkLevel(l.Level), d.Check(l.Values[name]))
 }
 
 // Ignored says of each value that counts as not set what is wrong with it.

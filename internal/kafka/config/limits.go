@@ -12,7 +12,6 @@ var limitTable = []Def{
 	{Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", ReadOnly: true, Doc: "The most fetch sessions on the node."},
 	{Name: "max.request.partition.size.limit", Type: Int, Default: "2000", ReadOnly: true, Doc: "The most partitions in a DescribeTopicPartitions response."},
 	{Name: "process.roles", Type: List, Default: "broker,controller", ReadOnly: true, Doc: "Every node is a broker, and can become the controller."},
-	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", ReadOnly: true, Doc: "How long a partition remembers an idle producer, if memory allows."},
 	{Name: "queued.max.request.bytes", Type: Long, Default: "536870912", ReadOnly: true, Doc: "Memory for requests in flight (--kafka-max-request-memory)."},
 	{Name: RemoteSystem, Type: Boolean, Default: "false", ReadOnly: true, Doc: "Whether the node has tiered storage (--tiered-storage)."},
 	{Name: "replica.selector.class", Type: String, Unset: true, ReadOnly: true, Doc: "Kafka's equivalent of --replica-selector."},

@@ -7,7 +7,7 @@ import (
 )
 
 func TestShareSettings(t *testing.T) {
-	brokers := Brokers{{DynamicDefaultBroker, map[string]string{"group.share.min.record.lock.duration.ms": "2000"}}}
+	brokers := Brokers{{Source: DynamicDefaultBroker, Values: map[string]string{"group.share.min.record.lock.duration.ms": "2000"}}}
 	f := func(name, value, want string) {
 		t.Helper()
 		set, err := brokers.AlterGroup(nil, Change{Ops: []Op{{Set, name, value}}})
@@ -61,7 +61,7 @@ func TestHandwrittenShareSettings(t *testing.T) {
 func TestShareDefaultsMustAgree(t *testing.T) {
 	f := func(name, value string, valid bool) {
 		t.Helper()
-		if err := (Brokers{{DynamicBroker, map[string]string{name: value}}}).CheckShareDefaults(); (err == nil) != valid {
+		if err := (Brokers{{Source: DynamicBroker, Values: map[string]string{name: value}}}).CheckShareDefaults(); (err == nil) != valid {
 			t.Errorf("%s=%s: %v", name, value, err)
 		}
 	}

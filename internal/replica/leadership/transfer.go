@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -219,6 +220,8 @@ func (a attempts) expired(now time.Time) bool { return now.Sub(a.at) > 2*maxRetr
 func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tally) {
 	excluded, handicaps := len(h.Exclusions(v)) > 0, h.findHandicaps()
 	asked := transfersAsked(v)
+	automatic, _ := h.Replicas.Configs(v).Broker(config.AutoLeaderRebalance)
+	paused := v.Rebalance.Paused || !config.Bool(automatic.Value)
 	takes := make(map[int32]bool)
 	for _, node := range h.Peers.Peers() {
 		takes[node] = h.takesLeaderships(v, node)
@@ -238,7 +241,7 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		order := replica.ReplicaIDs(assigned)
 		inSync := g.InSync(inSyncNow, nil)
 		c := candidacy{self: g.Replica(), order: order, shedding: shedding, now: now}
-		c.settled = v.Frozen != "" || v.Rebalance.Paused && !asked[id]
+		c.settled = v.Frozen != "" || paused && !asked[id]
 		c.voters, _ = g.Members()
 		anyNode := asked[id] // an operator's transfer must end, though the leadership will not stay
 		c.fit = func(replica uint64) bool {

@@ -41,7 +41,7 @@ func TestDeletionsUseTheReachedTime(t *testing.T) {
 	r.prints(5000, weekMS+1000)(c.time, c.time+c.arg[1])
 	r.prints(5000, weekMS)(entryTime(weekMS, []item{{command: planned}}), entryTime(weekMS, []item{{command: r.p.command(kindCompacted)}}))
 
-	r.p.SetSettings(Settings{CleanupDelete: true, RetentionTime: time.Hour, RetentionBytes: -1})
+	r.p.SetSettings(Settings{CleanupDelete: true, RetentionTime: time.Hour, RetentionBytes: -1, ProducerExpiry: producerExpiry})
 	r.prints("[]")(r.due())
 	r.p.cfg.Time = fixedTime{reached: weekMS, now: weekMS}
 	r.prints("[expire[518400000] log start[1]]")(r.due())
@@ -131,7 +131,7 @@ func TestUploadsFromTheFutureAgeTogether(t *testing.T) {
 func TestProducersFromTheFutureExpire(t *testing.T) {
 	r, level := newTransactor(t), featurelevel.Evidence
 	r.p.cfg.Level = func() int { return level }
-	r.p.SetSettings(Settings{})
+	r.p.SetSettings(Settings{ProducerExpiry: producerExpiry})
 	pass := func(d time.Duration) { r.p.steady.since = r.p.steady.since.Add(-d) }
 	for range 2 { // the second excursion, between two rounds, restarts the wait
 		r.now = 500 * weekMS

@@ -76,6 +76,7 @@ type Settings struct {
 	MaxMessageBytes int32         // max.message.bytes
 	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
 	MinInSync       int           // min.insync.replicas
+	ProducerExpiry  time.Duration // producer.id.expiration.ms; 0 is unknown
 
 	Compression record.Compression // compression.type
 	Remote      RemoteSettings

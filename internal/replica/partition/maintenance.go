@@ -18,8 +18,6 @@ const (
 	// Rounds are scarceSpeedup times as frequent for scarceMemory after a tiered partition had to make
 	// room. Otherwise producers could fill a small disk between two of them.
 	scarceSpeedup, scarceMemory = 5, time.Minute
-	// producerExpiry is Kafka's producer.id.expiration.ms.
-	producerExpiry = 24 * time.Hour
 	// maxProducers bounds the producers that a partition remembers. Each takes up to 300 bytes of its manifest.
 	maxProducers = 100_000
 	// activeStay is how long records stay readable that arrive already older than retention.ms.
@@ -125,7 +123,7 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if p.Mirror().Active() { // the log start is sealed, or the source's
 		s.CleanupDelete = false
 	}
-	before := p.producerCutoff(reached)
+	before := p.producerCutoff(reached, s.producerLife())
 	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, reached.UnixMilli())) > 0 || p.state.shares.Expirable(reached.UnixMilli()) {
 		due = append(due, commandAt(reached, kindExpire, before))
 	}

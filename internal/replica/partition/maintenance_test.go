@@ -77,12 +77,27 @@ func TestMaintenanceFollowsTheSettings(t *testing.T) {
 	f(Settings{Mirror: MirrorSettings{Phase: Promoted, Source: "s"}}, false)
 }
 
+const producerExpiry = 24 * time.Hour
+
+func TestProducersExpireByTheirSetting(t *testing.T) {
+	r := newTransactor(t)
+	r.prints(nil)(r.write(Transaction{ProducerID: 1}, "k", "v"))
+	r.now = weekMS
+	due := func(expiry time.Duration, stalled bool) int {
+		r.p.cfg.Stalled = func() bool { return stalled }
+		r.p.SetSettings(Settings{ProducerExpiry: expiry})
+		return len(r.p.group.maintainer.plan(r.p))
+	}
+	r.prints(1, 0, 0, 0)(due(6*producerExpiry, false), due(8*producerExpiry, false), due(0, false), due(time.Second, true))
+}
+
 func TestMaintenanceForgetsWhatHasEnded(t *testing.T) {
 	for _, c := range []command{
 		{kind: kindTransactions, steps: []step{{stepAbort, Marker{Transaction: txn(1, 0, 1)}}}},
 		{kind: kindShares, payload: share.Change{Op: share.Delete, Epoch: share.Epoch{Term: 1}}.Append(nil)},
 	} {
 		r := newTransactor(t)
+		r.p.SetSettings(Settings{ProducerExpiry: producerExpiry})
 		r.apply(c, nil)
 		r.p.appender.refused.Add(fromProducer(t, 2, 1), time.UnixMilli(r.now))
 		r.prints("[]")(r.due())

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+	"math"
 	"sync"
 	"time"
 
@@ -110,12 +112,17 @@ func (a *appender) admitProducer(b record.Batch) error {
 	return p.cfg.Producers.Admit(producerBytes, priority)
 }
 
+// producerLife is how long an idle producer is remembered. An unknown setting may have its greatest value.
+func (s Settings) producerLife() time.Duration {
+	return cmp.Or(s.ProducerExpiry, math.MaxInt32*time.Millisecond)
+}
+
 // producerCutoff returns the time, in Unix ms, before which idle producers are to be forgotten. A
 // forgotten producer's retry is stored twice, so a tight budget takes only the oldest eighth in one
 // round of maintenance. applyMu is held.
-func (p *Partition) producerCutoff(now time.Time) int64 {
+func (p *Partition) producerCutoff(now time.Time, life time.Duration) int64 {
 	all := p.state.producers
-	usual := max(now.Add(-producerExpiry).UnixMilli(), all.Cutoff(maxProducers))
+	usual := max(now.Add(-life).UnixMilli(), all.Cutoff(maxProducers))
 	if !p.cfg.Producers.Tight() || max(all.Len(), p.state.transactions.Len()) < fewProducers {
 		return usual
 	}

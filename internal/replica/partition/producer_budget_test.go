@@ -88,10 +88,10 @@ func TestProducerBudgetForgetsTheOldestFirst(t *testing.T) {
 	b := producerBudget(producerRoom)
 	flooded, quiet := withProducers(t, b, producerRoom), withProducers(t, b, 1)
 	after := time.UnixMilli(0).Add
-	if flooded.producerCutoff(after(tightProducerExpiry)) > 0 || quiet.producerCutoff(after(time.Hour)) > 0 {
+	if flooded.producerCutoff(after(tightProducerExpiry), producerExpiry) > 0 || quiet.producerCutoff(after(time.Hour), producerExpiry) > 0 {
 		t.Error("a recent producer, or one of a few, is forgotten")
 	}
-	if got := flooded.producerCutoff(after(time.Hour)); got != producerRoom/8 {
+	if got := flooded.producerCutoff(after(time.Hour), producerExpiry); got != producerRoom/8 {
 		t.Errorf("the oldest %d producers are forgotten, want %d", got, producerRoom/8)
 	}
 }

@@ -1,6 +1,11 @@
 package partition
 
-import "time"
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
+)
 
 // Producers and tombstones that were stamped while the cluster's time was ahead would expire late, so the
 // leader stamps them again. It first waits for their whole lifetime, by its monotonic clock. Nothing
@@ -27,7 +32,7 @@ func (s *steadyTime) lasted(epoch int32, now time.Time) time.Duration {
 // restampsDueLocked reports whether kindRestamp and kindRestampCompact are due. It needs applyMu.
 func (p *Partition) restampsDueLocked(s Settings, now time.Time) (producers, tombstones bool) {
 	steady, st := p.steady.lasted(p.state.epoch, now), &p.state
-	if steady >= producerExpiry && !p.steady.scanned && p.cfg.allows(kindRestamp) {
+	if steady >= max(s.producerLife(), txnstate.FinishedLife, share.DeletedLife) && !p.steady.scanned && p.cfg.allows(kindRestamp) {
 		newest := max(st.transactions.NewestStamp(), st.shares.NewestStamp())
 		for _, stamp := range st.producers.Newest {
 			newest = max(newest, stamp)

@@ -33,6 +33,9 @@ func (p *Partition) currentSettings() Settings { return p.settings.Load().Get() 
 func (p *Partition) deletionSettings() Settings {
 	stalled := p.cfg.Stalled != nil && p.cfg.Stalled()
 	s := p.currentSettings()
+	if stalled {
+		s.ProducerExpiry = 0
+	}
 	if stalled && !s.Internal {
 		s.RetentionTime, s.RetentionBytes, s.MinCompactionLag, s.Remote.Discard = -1, -1, math.MaxInt64, false
 	}

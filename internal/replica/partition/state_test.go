@@ -186,6 +186,7 @@ func TestManyProducers(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
 	p := openMachine(t, w)
+	p.SetSettings(Settings{ProducerExpiry: producerExpiry})
 	for id := range int64(maxProducers + 10) {
 		p.state.producers.Store(producers.Batch{ID: id}, 0, id)
 	}

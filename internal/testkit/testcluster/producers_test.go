@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/mirror/source"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // awaitProducers waits for the three nodes' sorted numbers of producers in t/0. -1 is NOT_LEADER_OR_FOLLOWER.
@@ -45,4 +47,15 @@ func TestFollowersDescribeProducers(t *testing.T) {
 	c.awaitProducers(t, "adminclient-1", "[1 1 1]")
 	c.awaitProducers(t, "raftsman-cli", "[-1 -1 1]")
 	c.awaitProducers(t, source.ClientID, "[-1 -1 1]")
+}
+
+func TestProducersExpireOnAllReplicas(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, func(cfg *node.Config) { cfg.UpkeepInterval = 100 * time.Millisecond })
+	adm := c.admin(t)
+	c.create(t, adm, "t", 1)
+	c.write(t, "t", 0, 1, 1)
+	c.awaitProducers(t, "test", "[1 1 1]")
+	setAll(t, adm, "producer.id.expiration.ms", "100")
+	c.awaitProducers(t, "test", "[0 0 0]")
 }
