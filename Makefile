@@ -2,7 +2,7 @@
 
 SHELL       := /bin/bash
 .DEFAULT_GOAL := help
-VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION     := v$(shell ./deploy/packages/version.sh)
 REVISION    := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.buildVersion=$(VERSION)
 # Binaries, tests and linters compile with the same flags, so that they share the build
@@ -272,7 +272,7 @@ packages: ## build .deb and .rpm of raftsman into dist/, for this machine or for
 	./deploy/packages/build.sh
 
 .PHONY: release
-release: ## build packages, archives, images, the chart, bills of materials and checksums of the checked out tag into dist/
+release: ## build packages, archives, images, the chart, bills of materials and checksums into dist/
 	./deploy/release.sh
 
 COMPOSE ?= $(shell command -v docker-compose >/dev/null && echo docker-compose || echo docker compose)

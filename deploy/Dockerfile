@@ -1,7 +1,7 @@
 # raftsman from source. The context is the repository:
-#   docker build -t raftsman:dev --build-arg VERSION=$(git describe --always) --build-arg REVISION=$(git rev-parse HEAD) -f deploy/Dockerfile .
+#   docker build -t raftsman:dev --build-arg VERSION=v$(deploy/packages/version.sh) --build-arg REVISION=$(git rev-parse HEAD) -f deploy/Dockerfile .
 FROM golang:1.26 AS build
-ARG VERSION=dev
+ARG VERSION
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes all files of a release in dist/: packages, archives for Linux (ARCHS) and macOS
 # (MACOS_ARCHS, which may be empty), a bill of materials of each binary, container images,
-# the Helm chart, and checksums. The version is that of the tag on the checked out commit,
+# the Helm chart, and checksums. The version is that of internal/version/VERSION,
 # which CHANGELOG.md must name; SNAPSHOT=1 makes one of any other commit. The same commit,
 # with the same Go, gives the same bytes.
 set -euo pipefail
@@ -14,11 +14,14 @@ if [ -n "${SNAPSHOT:-}" ]; then
 	version=${PACKAGE_VERSION:-$(./deploy/packages/version.sh)}
 else
 	version=$(./deploy/packages/version.sh)
-	[[ $version =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$ ]] && git describe --exact-match --tags --match 'v[0-9]*' >/dev/null 2>&1 ||
-		fail "this commit is $version, not a tagged one without changes: git tag v1.2.3, or SNAPSHOT=1 for a trial"
+	[[ $version != *-dev* && $version != *+dirty ]] ||
+		fail "this source is $version: commit a release's version in internal/version/VERSION, or give SNAPSHOT=1 for a trial"
+	if [ -e .git ] && tags=$(git tag --points-at HEAD 'v[0-9]*') && [ -n "$tags" ]; then
+		grep -qxF "v$version" <<<"$tags" || fail "this commit has the tag $tags, but internal/version/VERSION says $version"
+	fi
 	grep -q "^## \[\?$version\]\?\( \|$\)" CHANGELOG.md || fail "CHANGELOG.md has no \"## $version\""
 fi
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
 export SOURCE_DATE_EPOCH ARCHS=${ARCHS:-amd64 arm64} PACKAGE_VERSION=$version
 rm -rf dist
 KEEP_STAGE=1 ./deploy/packages/build.sh

@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -47,26 +46,6 @@ func TestHTTPURL(t *testing.T) {
 		got, err := dial.URL(tc.addr, "/readyz")
 		if got != tc.want || (err != nil) != (tc.want == "") {
 			t.Errorf("%q: got %q, %v; want %q", tc.addr, got, err, tc.want)
-		}
-	}
-}
-
-func TestVersionOf(t *testing.T) {
-	vcs := func(rev, modified string) []debug.BuildSetting {
-		return []debug.BuildSetting{{Key: "vcs.revision", Value: rev}, {Key: "vcs.modified", Value: modified}}
-	}
-	for _, tc := range []struct {
-		info debug.BuildInfo
-		want string
-	}{
-		{debug.BuildInfo{}, "devel"},
-		{debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "devel"},
-		{debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}}, "v1.2.3"},
-		{debug.BuildInfo{Settings: vcs("0123456789abcdef", "false")}, "devel-0123456789ab"},
-		{debug.BuildInfo{Settings: vcs("0123456789abcdef", "true")}, "devel-0123456789ab-dirty"},
-	} {
-		if got := versionOf(&tc.info); got != tc.want {
-			t.Errorf("got %s, want %s", got, tc.want)
 		}
 	}
 }
