@@ -71,6 +71,17 @@ first_line() {
 	wait "$pid"
 }
 
+# with_dev KAFKA HTTP ETCD COMMAND... runs a command against a raftsman dev on these addresses.
+with_dev() {
+	local pid
+	exec 3< <(exec raftsman dev --nodes 1 --kafka-port "$(port "$1")" --http-port "$(port "$2")" --etcd-port "$(port "$3")")
+	pid=$!
+	read -r <&3 && RAFTSMAN_BROKERS=$1 RAFTSMAN_HTTP=$2 "${@:4}"
+	kill "$pid"
+	cat <&3 >/dev/null
+	wait "$pid"
+}
+
 # port HOST:PORT
 port() { echo "${1##*:}"; }
 
