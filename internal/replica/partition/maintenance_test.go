@@ -81,7 +81,7 @@ const producerExpiry = 24 * time.Hour
 
 func TestProducersExpireByTheirSetting(t *testing.T) {
 	r := newTransactor(t)
-	r.prints(nil)(r.write(Transaction{ProducerID: 1}, "k", "v"))
+	r.apply(command{kind: kindBatches}, fromProducer(t, 1, 0))
 	r.now = weekMS
 	due := func(expiry time.Duration, stalled bool) int {
 		r.p.cfg.Stalled = func() bool { return stalled }
