@@ -201,7 +201,7 @@ var adminCases = map[int16]versionCase{
 		},
 		func(t *testing.T, r *rig, v int16, resp kmsg.Response) {
 			ps := resp.(*kmsg.DescribeProducersResponse).Topics[0].Partitions
-			for i, want := range []*kerr.Error{nil, nil, kerr.UnknownTopicOrPartition} {
+			for i, want := range []*kerr.Error{nil, kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition} {
 				wantCode(t, "producers", ps[i].ErrorCode, want)
 			}
 			if a := ps[0].ActiveProducers; len(a) != 1 || a[0].ProducerID != 9 || a[0].LastSequence != 41 || a[0].CurrentTxnStartOffset != -1 {
