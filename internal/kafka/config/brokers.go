@@ -1,11 +1,19 @@
 package config
 
+import "github.com/raftsman/raftsman/internal/featurelevel"
+
 // Names that Kafka does not have.
 const (
 	// RaiseTwoReplicas is a broker configuration.
 	RaiseTwoReplicas = "raise.two.replicas.enable"
 	// ReplicationFactor can be set for a topic. It is not stored, but starts an operation.
 	ReplicationFactor = "replication.factor"
+)
+
+// Broker configurations that need featurelevel.BrokerSettings.
+const (
+	AutoLeaderRebalance = "auto.leader.rebalance.enable"
+	ProducerExpiration  = "producer.id.expiration.ms"
 )
 
 const inertThreads = "the server sizes its own pools and buffers"
@@ -17,6 +25,8 @@ const inertThreads = "the server sizes its own pools and buffers"
 var brokerTable = []Def{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Doc: "The address that each listener advertises (--kafka-advertise, --kafka-listener)."},
 	{Name: "auto.create.topics.enable", Type: Boolean, Default: "false", Doc: "Whether a client creates a topic by asking for it (--auto-create-topics)."},
+	{Name: AutoLeaderRebalance, Type: Boolean, Default: "true", Level: featurelevel.BrokerSettings,
+		Doc: "Whether leaderships return to their preferred leaders without an operator's request."},
 	{Name: "background.threads", Type: Int, Default: "10", valid: atLeast(1), Inert: inertThreads, Doc: "Threads for background work."},
 	{Name: "broker.id", Type: Int, ReadOnly: true, Doc: "The node's number (--node-id)."},
 	{Name: "broker.rack", Type: String, ReadOnly: true, Unset: true, Doc: "The node's rack (--rack)."},
@@ -24,7 +34,7 @@ var brokerTable = []Def{
 	{Name: "default.replication.factor", Type: Int, Default: "3", valid: between(1, 9),
 		Doc: "Default replication factor; if unset, three or the number of nodes if lower (--default-replication-factor)."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true", ReadOnly: true, Doc: "Whether topics can be deleted."},
-	{Name: "follower.replication.throttled.rate", Type: Long, Default: "9223372036854775807", valid: atLeast(0),
+	{Name: "follower.replication.throttled.rate", Type: Long, Unset: true, valid: atLeast(0),
 		Doc: "Bytes per second that throttled replicas fetch."},
 	{Name: "group.initial.rebalance.delay.ms", Type: Int, Default: "3000", valid: atLeast(0),
 		Doc: "How long the first rebalance of an empty group waits for more members (--group-initial-rebalance-delay)."},
@@ -33,7 +43,7 @@ var brokerTable = []Def{
 	{Name: "group.max.size", Type: Int, Default: "2147483647", valid: atLeast(1), Doc: "Members that a group may have (--group-max-size)."},
 	{Name: "group.min.session.timeout.ms", Type: Int, Default: "6000", valid: atLeast(1),
 		Doc: "The shortest session timeout that a group's member may ask for (--group-min-session-timeout)."},
-	{Name: "leader.replication.throttled.rate", Type: Long, Default: "9223372036854775807", valid: atLeast(0),
+	{Name: "leader.replication.throttled.rate", Type: Long, Unset: true, valid: atLeast(0),
 		Doc: "Bytes per second that throttled replicas are sent."},
 	{Name: "listeners", Type: String, ReadOnly: true, Doc: "Where the node listens for Kafka clients (--kafka-addr, --kafka-listener)."},
 	{Name: "log.dir", Type: String, ReadOnly: true, Doc: "Where the node keeps its data (--data-dir)."},
@@ -60,9 +70,11 @@ var brokerTable = []Def{
 		Doc: "Partitions of __consumer_offsets, when it is made (--offsets-topic-partitions)."},
 	{Name: "offsets.topic.replication.factor", Type: Short, Default: "3", valid: between(1, 9),
 		Doc: "Replicas that __consumer_offsets gets as soon as there are as many nodes (--offsets-topic-replication-factor)."},
+	{Name: ProducerExpiration, Type: Int, Default: "86400000", valid: atLeast(1), Level: featurelevel.BrokerSettings,
+		Doc: "How long a partition remembers an idle producer, if memory allows."},
 	{Name: RaiseTwoReplicas, Type: Boolean, Default: "false",
 		Doc: "Whether a topic that is created with two replicas gets three, which survive the loss of a node (--raise-two-replicas)."},
-	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: "9223372036854775807", valid: atLeast(0),
+	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Unset: true, valid: atLeast(0),
 		Inert: "a node has one log directory", Doc: "Bytes per second that are moved between log directories."},
 	{Name: "replica.lag.time.max.ms", Type: Long, Default: "10000", ReadOnly: true, Doc: "How long a replica may be behind before it counts as out of sync."},
 	{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Inert: "there is no Kerberos", Doc: "How long the server waits between two attempts to log in."},
