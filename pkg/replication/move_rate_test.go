@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,4 +53,24 @@ func TestOnlyAnUnsetMoveRateAdapts(t *testing.T) {
 	check(0, 0, 0, true)
 	check(MinAdaptiveMoveRate, 0, MinAdaptiveMoveRate, false)
 	check(0, MinAdaptiveMoveRate, MinAdaptiveMoveRate, false)
+}
+
+func TestMovesKeepTheirMinimumRateBesideOtherWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &Host{moves: newMoveThrottles(0), scheduler: schedulerOf(nil), ctx: t.Context()}
+		h.scheduler.Commits.Observe(time.Millisecond)
+		go h.runScheduler()
+		pass(time.Second / 2)
+		began := time.Now()
+		var wg sync.WaitGroup
+		wg.Go(func() { equal(t, h.scheduler.Bulk(t.Context(), nil, MinAdaptiveMoveRate), nil) })
+		synctest.Wait()
+		for _, through := range []*pace.Limiter{h.moves.out, h.moves.in} {
+			wg.Go(func() {
+				equal(t, h.awaitCharge(t.Context(), through, MinAdaptiveMoveRate), nil)
+				equal(t, time.Since(began).Round(time.Second/10), time.Second)
+			})
+		}
+		wg.Wait()
+	})
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/iosched"
 )
 
-// MinAdaptiveMoveRate is the lowest limit on moves, in bytes per second, if Config.MoveRate is not set. They
-// share it with the host's other background work.
+// MinAdaptiveMoveRate is the lowest limit on moves, in bytes per second, if Config.MoveRate is not set.
 const MinAdaptiveMoveRate = iosched.MinBulkRate
 
 // newFileCost stands for the directories, markers and syncs with which a move stages and adopts a file.
@@ -62,8 +61,10 @@ func (h *Host) awaitCharge(ctx context.Context, throttle *pace.Limiter, charged 
 		return h.scheduler.Follow(ctx, throttle, charged)
 	case throttle.IsSet(): // by the operator, or for a follower that would otherwise never catch up
 		return throttle.Wait(ctx, charged)
+	case throttle == h.moves.in:
+		return h.scheduler.Move(ctx, iosched.Receive, charged)
 	}
-	return h.scheduler.Bulk(ctx, nil, charged)
+	return h.scheduler.Move(ctx, iosched.Send, charged)
 }
 
 // catchUpRate returns the bytes per second that lagging followers can count on together; 0 or less is no limit.

@@ -14,7 +14,7 @@ import (
 const (
 	// OpBytes is the cost of one small operation. Rented volumes allow about one for every so many bytes.
 	OpBytes = 32 << 10
-	// MinBulkRate is what bulk work may always use together, in bytes per second.
+	// MinBulkRate is what bulk work may always use together, in bytes per second. So may moves in each Direction.
 	MinBulkRate = 50 << 20
 
 	// Upkeep runs at upkeepFactor times the log's rate: once for segments, and twice to prepare the
@@ -45,6 +45,7 @@ type Scheduler struct {
 	log          Log
 	logRate      int64 // bytes per second; 0 while the foreground is idle
 	upkeep, bulk lane
+	moves        [2]lane
 	credit       int64 // bytes that Follow may still pass in this interval
 	spreads      spreads
 	stalls       stalls
@@ -82,7 +83,8 @@ func (s *Scheduler) Run(ctx context.Context, log Log) {
 		perSecond := func(bytes int64) int64 { return int64(float64(bytes) / now.Sub(last).Seconds()) }
 		s.mu.Lock()
 		s.log, s.credit = log, int64(total-before)
-		s.setRatesLocked(g.Adjust(now, perSecond(s.bulk.used)), perSecond(s.credit))
+		used := max(s.bulk.used, s.moves[Send].used, s.moves[Receive].used)
+		s.setRatesLocked(g.Adjust(now, perSecond(used)), perSecond(s.credit))
 		s.mu.Unlock()
 		last, before = now, total
 	}
@@ -92,7 +94,10 @@ func (s *Scheduler) Run(ctx context.Context, log Log) {
 }
 
 func (s *Scheduler) setRatesLocked(bulk, logged int64) {
-	s.bulk.rate, s.bulk.used, s.upkeep.used = bulk, 0, 0
+	for _, l := range [...]*lane{&s.bulk, &s.moves[Send], &s.moves[Receive]} {
+		l.rate, l.used = bulk, 0
+	}
+	s.upkeep.used = 0
 	if bulk == unlimited || s.log == nil {
 		s.logRate, s.upkeep.rate = 0, unlimited
 		return
@@ -146,6 +151,30 @@ func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, 
 			return err
 		}
 	}
+	return sleepUntil(ctx, turn)
+}
+
+// A Direction is a node's side of a move.
+type Direction int
+
+// The directions of a move.
+const (
+	Send Direction = iota
+	Receive
+)
+
+// Move paces the transfer of new replicas. Each direction has the whole BulkRate, so that other work does not prolong a rebuild.
+func (s *Scheduler) Move(ctx context.Context, d Direction, bytes int64) error {
+	turn := time.Now()
+	if s != nil {
+		s.mu.Lock()
+		turn = s.moves[d].reserve(turn, bytes)
+		s.mu.Unlock()
+	}
+	return sleepUntil(ctx, turn)
+}
+
+func sleepUntil(ctx context.Context, turn time.Time) error {
 	if left := time.Until(turn); left > 0 {
 		return pace.Sleep(ctx, left)
 	}
