@@ -47,7 +47,8 @@ func (h *Host) expire(every time.Duration) {
 		}
 		budget -= 1 + weightOf(uncovered[i:i+1])
 		g.expiring = g.applied.Load()
-		g.WantSnapshotNow()
+		g.wantSnapshotNext()
+		h.hastenSnapshots()
 	}
 }
 

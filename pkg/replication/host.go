@@ -44,6 +44,7 @@ type Host struct {
 	opened    time.Time
 	boltDelay atomic.Int64 // what the last write took, with StoreBoltDB
 	tight     atomic.Bool  // see SetTight
+	round     snapshotRound
 
 	metrics       *metrics
 	stageMetrics  *stageMetrics

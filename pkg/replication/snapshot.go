@@ -148,16 +148,23 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 			}
 		case <-h.pressure:
 		}
+		urgent := h.round.urgent.Load()
 		due := h.dueSnapshots()
 		rest.note(len(due))
 		began := time.Now()
-		if takeSnapshots(ctx, due); time.Since(began) > snapshotCheck {
+		h.round.began.Store(&began)
+		takeSnapshots(ctx, due)
+		h.round.began.Store(nil)
+		if time.Since(began) > snapshotCheck {
 			// The log needs a moment to free its files. Until then, the same groups would seem due again.
 			tick.Reset(snapshotCheck)
 			select {
 			case <-h.pressure:
 			default:
 			}
+		}
+		if h.round.urgent.Add(-urgent) > 0 {
+			h.hastenSnapshots()
 		}
 	}
 }

@@ -29,10 +29,16 @@ func (g *Group) WantSnapshot() {
 
 // WantSnapshotNow is WantSnapshot without the pause after the previous snapshot. The caller limits the rate.
 func (g *Group) WantSnapshotNow() {
+	g.wantSnapshotNext()
+	g.host.round.urgent.Add(1)
+	g.host.hastenSnapshots()
+}
+
+// wantSnapshotNext adds the group to the next round of snapshots, which may be spread over time.
+func (g *Group) wantSnapshotNext() {
 	g.wanted.mu.Lock()
 	defer g.wanted.mu.Unlock()
 	g.wanted.want, g.wanted.last = true, time.Time{}
-	g.host.hastenSnapshots()
 }
 
 // due says whether a snapshot that was wanted is to be taken now. That counts as
