@@ -9,7 +9,8 @@ import "slices"
 const leastOutlived = 64
 
 // outlived returns the last applied entry that is over so many bytes back in the write-ahead log. It returns 0 if
-// there are few such entries, or if a follower is known to need them.
+// there are few such entries, or if a follower is known to need them. One that is down and lacks many of them does
+// not count: it catches up from segments, as it does in the busy groups.
 func (g *Group) outlived(bytes int64) uint64 {
 	shared, ok := g.store.(sharedStore)
 	if !ok {
@@ -21,7 +22,9 @@ func (g *Group) outlived(bytes int64) uint64 {
 	}
 	if g.Status().Leading {
 		for _, id := range slices.Concat(g.members()) {
-			if match, _, _ := g.trans.Progress(id); id != g.replica && match <= index && match < g.raft.LastIndex() {
+			match, _, _ := g.trans.Progress(id)
+			needs := id != g.replica && match <= index && match < g.raft.LastIndex()
+			if needs && (index < match+leastOutlived || g.host.reachable([]uint64{id}, g.replica) > 0) {
 				return 0
 			}
 		}
