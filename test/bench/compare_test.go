@@ -61,7 +61,6 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// A limit with a misspelt name would never be measured.
 func TestLimitAgainstAnotherFigure(t *testing.T) {
 	l := limit{workload: "limited:1", figure: "p99_ms", than: "steady:1", thanFigure: "p50_ms", most: true, bound: 8}
 	reached, met := l.judge(summarise([]round{
@@ -73,6 +72,7 @@ func TestLimitAgainstAnotherFigure(t *testing.T) {
 	}
 }
 
+// A limit with a misspelt name would never be measured.
 func TestLimitsNameWhatThereIs(t *testing.T) {
 	figure := strings.Join(figureOrder, " ")
 	for _, l := range limits {
