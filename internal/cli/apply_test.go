@@ -50,6 +50,7 @@ acls: [{allow: "User:app", topic: app-, prefixed: true, operation: all}, {allow:
 		t.Setenv("APP_PASSWORD", step[0])
 		expectLine(t, 0, document, "apply -f -", step[1])
 	}
+	expectLine(t, 0, "topics: [{name: shared}]\nacls: [{allow: 'User:app', topic: shared, operation: read}]", "apply -f -")
 	t.Setenv("APP_PASSWORD", "")
 	expectLine(t, exitcode.Usage, document, "apply -f -", "line 2: password-env: the variable APP_PASSWORD is empty")
 
@@ -60,6 +61,7 @@ acls: [{allow: "User:app", topic: app-, prefixed: true, operation: all}, {allow:
 	expectLine(t, exitcode.Refused, "topics: [{name: app-1}, {name: other}]", "apply -f -", "nothing was changed", "topic other")
 	expectLine(t, exitcode.Refused, "topics: [{name: app-1}]\nusers: [{name: friend}]", "apply -f -", "nothing was changed", "permission to change users")
 	expectLine(t, 0, "topics: [{name: app-1}]", "apply -f -", "create topic app-1")
+	expectLine(t, 0, "", "topic delete app-1 shared --dry-run", "app-1 with 1 partition would", "shared with 1 partition, but")
 }
 
 func TestApplyWithoutSecurity(t *testing.T) {
@@ -67,10 +69,11 @@ func TestApplyWithoutSecurity(t *testing.T) {
 	c := testcluster.Start(t, 3, func(cfg *node.Config) { cfg.DrainTimeout = -1 })
 	t.Setenv("RAFTSMAN_BROKERS", c.Member(1).Node.KafkaAddr())
 	expectLine(t, exitcode.Refused, "topics: [{name: t}]\nacls: [{deny: 'User:*', topic: t, operation: all}]", "apply -f -", "line 2: the cluster runs without security")
-	expectLine(t, 0, "topics: [{name: t, replication-factor: 1}]", "apply -f -", "create topic t")
+	expectLine(t, 0, "cluster: {config: {default.replication.factor: 9}}", "apply -f -", "made 1 change")
+	expectLine(t, 0, "cluster: {config: {}}\ntopics: [{name: t, replication-factor: 1}, {name: u}]", "apply -f -", "create topic u")
 	expectLine(t, 0, "topics: [{name: t, replication-factor: 3}]", "apply -f -", "replication-factor: 1 -> 3")
 	testwait.True(t, "three replicas", func() bool {
-		return strings.Contains(expectLine(t, 0, "", "topic list --json"), `"replication_factor": 3`)
+		return strings.Contains(expectLine(t, 0, "", "topic list t --json"), `"replication_factor": 3`)
 	})
 	expectLine(t, 0, expectLine(t, 0, "", "export", "replication-factor: 3"), "apply -f -", "no changes")
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
@@ -90,11 +92,12 @@ type deletionPreview struct {
 	deleted
 	WouldDelete bool `json:"would_delete"`
 	Partitions  int  `json:"partitions"`
+	caveat      string
 }
 
 func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deletionPreview, error) {
 	preview := deletionPreview{deleted: deleted{Name: call.name}}
-	t, err := cmdutil.TopicMetadata(ctx, call.adm, call.name)
+	t, err := cmdutil.TopicMetadata(kadm.WithAuthorizedOps(ctx), call.adm, call.name)
 	switch {
 	case tolerant && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 		return preview, nil
@@ -104,12 +107,15 @@ func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deleti
 		return preview, exitcode.Refusef("topic %q is internal, and cannot be deleted", call.name)
 	}
 	preview.WouldDelete, preview.Partitions = true, len(t.Partitions)
+	if !slices.Contains(t.AuthorizedOperations, kadm.OpDelete) { // no API tells of that permission on the cluster
+		preview.caveat = ", but you lack delete on the topic, so that needs delete on the cluster"
+	}
 	return preview, nil
 }
 
 func (d deletionPreview) table(w io.Writer) {
 	if d.WouldDelete {
-		fmt.Fprintf(w, "would delete %s with %s\n", d.Name, output.Plural(d.Partitions, "partition", "partitions"))
+		fmt.Fprintf(w, "would delete %s with %s%s\n", d.Name, output.Plural(d.Partitions, "partition", "partitions"), d.caveat)
 	} else {
 		d.deleted.table(w)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
@@ -33,22 +32,9 @@ func (d *Dashboard) access(w http.ResponseWriter, r *http.Request) {
 		for _, u := range users.Sorted() {
 			all.Users = append(all.Users, u.User)
 		}
-		resp, err := (&kmsg.DescribeACLsRequest{
-			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-		}).RequestWith(ctx, client)
-		if err != nil {
-			return err
-		}
-		for _, r := range resp.Resources {
-			for _, a := range r.ACLs {
-				all.ACLs = append(all.ACLs, auth.ACL{
-					Permission: auth.Permission(a.PermissionType), Principal: a.Principal, Host: a.Host, Operation: auth.Operation(a.Operation),
-					Type: auth.ResourceType(r.ResourceType), Name: r.ResourceName, Pattern: auth.Pattern(r.ResourcePatternType),
-				})
-			}
-		}
-		return clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
+		acls, err := clientutil.ListACLs(ctx, client, clientutil.AllACLs())
+		all.ACLs = append(all.ACLs, acls...)
+		return err
 	})
 	respond(w, all, err)
 }
@@ -104,14 +90,8 @@ func createACL(ctx context.Context, c *call, a auth.ACL) (any, error) {
 		return nil, badRequest{err}
 	}
 	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
-			ResourceType: kmsg.ACLResourceType(a.Type), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
-		}}}).RequestWith(ctx, client)
-		for i := 0; err == nil && i < len(resp.Results); i++ {
-			err = clientutil.Code(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
-		}
-		return err
+		results, err := clientutil.CreateACLs(ctx, client, []auth.ACL{a})
+		return cmp.Or(append(results, err)...)
 	})
 }
 
@@ -121,13 +101,7 @@ func deleteACL(ctx context.Context, c *call, a auth.ACL) (any, error) {
 		return nil, badRequest{err}
 	}
 	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		resp, err := (&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
-			ResourceType: kmsg.ACLResourceType(a.Type), ResourceName: &a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-			Principal: &a.Principal, Host: &a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
-		}}}).RequestWith(ctx, client)
-		for i := 0; err == nil && i < len(resp.Results); i++ {
-			err = clientutil.Code(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
-		}
-		return err
+		results, err := clientutil.DeleteACLs(ctx, client, []auth.ACL{a})
+		return cmp.Or(append(results, err)...)
 	})
 }
