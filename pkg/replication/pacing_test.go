@@ -29,3 +29,14 @@ func TestSchedulerYieldsToAFollowerThatDoesNotGain(t *testing.T) {
 		expect.That(producersThrottled, s.throttle.Rate).Is(t, false, 300*mib)
 	})
 }
+
+func TestHostPacesUpkeepOnlyWhileProducersWrite(t *testing.T) {
+	running(t, 1, func(t *testing.T, h *hosts) {
+		s := h.up[1].scheduler
+		s.Commits.Observe(time.Millisecond)
+		pass(time.Second)
+		equal(t, s.Light(), true)
+		pass(3 * time.Second)
+		equal(t, s.Light(), false)
+	})
+}

@@ -60,3 +60,13 @@ func TestDirectReadFindsDamage(t *testing.T) {
 		wantDamage(t, err)
 	}
 }
+
+func TestRefusedDirectReadUsesThePageCache(t *testing.T) {
+	l := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "/p", Writer: testWriter(t, WriterOptions{})}, State{})
+	expect.NoError(t, l.Append(encode(t, recordtest.None, []rec{{Value: make([]byte, blockBytes)}}), 0, 1), l.SyncTo(l.State()))
+	l.segs[0].uncached.Store(true)
+	var v view
+	defer v.release()
+	expect.NoError(t, v.addFile(l.segs[0], 0, blockBytes))
+	expect.That(v.size).Is(t, blockBytes)
+}

@@ -123,3 +123,10 @@ func TestShortMemoryEndsThePacing(t *testing.T) {
 		}
 	})
 }
+
+func TestWrittenChunksDoNotKeepMemoryShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newPacedDisk(t, WriterOptions{TailBytes: 4 << 20}, 2, 4<<20)
+		expect.That(SyncAll(d.goals), d.goals[0].Log.w.tails.short()).Is(t, nil, false)
+	})
+}
