@@ -86,7 +86,7 @@ func TestProducersExpireByTheirSetting(t *testing.T) {
 	due := func(expiry time.Duration, stalled bool) int {
 		r.p.cfg.Stalled = func() bool { return stalled }
 		r.p.SetSettings(Settings{ProducerExpiry: expiry})
-		return len(r.p.group.maintainer.plan(r.p))
+		return len(r.due())
 	}
 	r.prints(1, 0, 0, 0)(due(6*producerExpiry, false), due(8*producerExpiry, false), due(0, false), due(time.Second, true))
 }
