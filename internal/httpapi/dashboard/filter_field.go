@@ -93,9 +93,11 @@ func (c *condition) holds(value []byte) (met, mismatch bool) {
 	}
 	field, order := parseOperand(text), strings.Compare(text, c.text)
 	switch kind := c.operand.kind; {
+	case kind == numberKind && c.quoted && isString: // the quotes ask for the order of text
+		field.kind = kind
 	case kind != textKind && kind == field.kind:
 		order = field.compare(c.operand)
-	case !isString, kind == numberKind && !c.quoted, kind == dateKind && !yearFirst.MatchString(text):
+	case !isString, kind == numberKind, kind == dateKind && !yearFirst.MatchString(text):
 		return false, !isBlank(text)
 	}
 	return strings.IndexByte(c.operator, "<=>"[order+1]) >= 0, field.kind != c.operand.kind && !isBlank(text)

@@ -30,7 +30,7 @@ type operand struct {
 	sign     int
 	digits   string // without zeros at either end
 	exponent int64
-	code     bool // written like 007 or +49, where the spelling may matter
+	code     bool // written like 007, +49 or the hexadecimal 12e3, where the spelling may matter
 }
 
 const maxTimeLength = 80
@@ -83,7 +83,7 @@ func parseNumber(text string) (operand, bool) {
 	}
 	exponent, _ := strconv.ParseInt(cmp.Or(m[3], "0"), 10, 64) // 18 digits fit
 	n.digits, n.exponent = strings.TrimRight(digits, "0"), exponent+int64(len(digits)-len(fraction))
-	n.code = text[0] == '+' || len(whole) > 1 && whole[0] == '0'
+	n.code = text[0] == '+' || len(whole) > 1 && whole[0] == '0' || m[3] != "" && !strings.ContainsAny(text, ".+-")
 	return n, true
 }
 
