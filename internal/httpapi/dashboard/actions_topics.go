@@ -142,6 +142,13 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	}
 	choices := [2]*schemaChoice{schema.Key: in.KeySchema, schema.Value: in.ValueSchema}
 	for part, choice := range choices {
+		if !choice.encodes(r, schema.Part(part)) {
+			continue
+		}
+		// Errors name the fields of any schema, which otherwise only a decoded record shows.
+		if err := c.authorize(auth.Read, auth.Topic(in.Topic)); err != nil {
+			return nil, err
+		}
 		if err := choice.encode(ctx, c.d.opts.Schemas, r, schema.Part(part)); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/schema"
 )
@@ -24,11 +25,14 @@ type schemaChoice struct {
 	Message string `json:"message"` // of Protobuf; default: the first
 }
 
-// encode replaces the JSON in a key or value. A missing one stays missing.
+// encodes is false for plain text, and for a missing key or value.
+func (c *schemaChoice) encodes(r *kgo.Record, part schema.Part) bool {
+	return c != nil && *c != schemaChoice{} && *part.Of(r) != nil
+}
+
+// encode replaces the JSON in a key or value.
 func (c *schemaChoice) encode(ctx context.Context, schemas *schema.Registry, r *kgo.Record, part schema.Part) error {
 	switch {
-	case c == nil || *c == schemaChoice{} || *part.Of(r) == nil:
-		return nil
 	case (c.Subject == "") == (c.ID == 0), c.ID != 0 && c.Version != 0, c.ID < 0, c.Version < 0, len(c.Subject) > maxName:
 		return badRequest{fmt.Errorf("the %s's schema needs either a subject with an optional version, or an id; versions and ids count from 1", part)}
 	case schemas == nil:
@@ -58,7 +62,9 @@ type topicSubject struct {
 
 func (d *Dashboard) subjectOf(ctx context.Context, topic string, part schema.Part) topicSubject {
 	s := topicSubject{Subject: topic + "-" + part.String()}
-	if enc, err := d.opts.Schemas.Encoder(ctx, part, schema.Name{Subject: s.Subject}, ""); err == nil {
+	if !d.viewer(ctx).sees(auth.Read, auth.Topic(topic)) {
+		s.Error = "you need the permission Read on the topic to use schemas"
+	} else if enc, err := d.opts.Schemas.Encoder(ctx, part, schema.Name{Subject: s.Subject}, ""); err == nil {
 		s.Format = enc.Format()
 	} else if !errors.Is(err, schema.ErrNotFound) {
 		s.Error = err.Error()

@@ -88,3 +88,27 @@ func testConsoleListings(t *testing.T, s *secured) {
 		}
 	}
 }
+
+func testConsoleSchemas(t *testing.T, s *secured) {
+	addr := s.httpDoors[0].addrs[0]
+	writer, both := s.userWith(t, onTopic(opWrite)), s.userWith(t, onTopic(opWrite), onTopic(opRead))
+	produce := func(fields string) webCall {
+		return webCall{path: "/api/dashboard/produce", body: `{"topic":"` + ordersTopic + `",` + fields + `}`}
+	}
+	for _, tc := range []struct {
+		call         webCall
+		writer, both int
+		secret       string
+	}{
+		{produce(`"value":"{}","value_schema":{"id":1}`), http.StatusForbidden, http.StatusBadRequest, "salary"},
+		{produce(`"key":"{}","key_schema":{"subject":"orders-key"}`), http.StatusForbidden, http.StatusBadRequest, "salary"},
+		{produce(`"key":"k","value":"v","value_schema":{}`), http.StatusOK, http.StatusOK, "avro"},
+		{webCall{path: "/api/dashboard/subjects?topic=" + ordersTopic}, http.StatusOK, http.StatusOK, "avro"},
+	} {
+		for user, status := range map[string]int{writer: tc.writer, both: tc.both} {
+			if body := s.wantStatus(t, user, addr, tc.call, status); strings.Contains(body, tc.secret) != (user == both) {
+				t.Errorf("%+v, with Read %t: %s", tc.call, user == both, body)
+			}
+		}
+	}
+}

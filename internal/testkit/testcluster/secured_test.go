@@ -30,6 +30,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -66,6 +67,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"quotas", testQuotas},
 		{"console actions", testConsoleActions},
 		{"console listings", testConsoleListings},
+		{"console schemas", testConsoleSchemas},
 		{"console queue", testConsoleQueue},
 		{"names in health", testHealthHidesNames},
 		{"console quotas", testConsoleQuotas},
@@ -115,7 +117,8 @@ var loopback = []string{"127.0.0.1"}
 
 func startSecured(t *testing.T) *secured {
 	s := &secured{certs: make(map[string]tls.Certificate), wires: make(map[[2]string]*wire), clients: make(map[string]*http.Client)}
-	keys := s.startIssuer(t)
+	keys, registry := s.startIssuer(t), testregistry.Start(t)
+	registry.Add(ordersTopic+"-key", "AVRO", `{"type":"record","name":"R","fields":[{"name":"salary","type":"long"}]}`)
 	gateway, err := freeport.Addrs(1)
 	mustSucceed(t, err)
 	s.Cluster = Start(t, 3, func(cfg *node.Config) {
@@ -125,7 +128,7 @@ func startSecured(t *testing.T) *secured {
 		}
 		cfg.PprofEnabled, cfg.LogLevel, cfg.Groups.TopicPartitions = true, &s.level, 3
 		if cfg.NodeID == 1 {
-			cfg.KafkaGatewayAddr = gateway[0]
+			cfg.KafkaGatewayAddr, cfg.SchemaRegistry.URL = gateway[0], registry.URL
 		}
 		s.certify(t, cfg)
 	})
