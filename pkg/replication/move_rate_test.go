@@ -74,17 +74,3 @@ func TestMovesKeepTheirMinimumRateBesideOtherWork(t *testing.T) {
 		wg.Wait()
 	})
 }
-
-func TestMovedFilesCountOnlyTheirBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := &Host{moves: newMoveThrottles(0), scheduler: schedulerOf(nil), ctx: t.Context()}
-		h.scheduler.Commits.Observe(time.Millisecond)
-		go h.runScheduler()
-		pass(time.Second / 2)
-		began, fetch := time.Now(), h.fetchFrom(t.Context(), 1, 1, nil, h.moves.in)
-		for file := range int64(50) {
-			must(t, errOf(fetch(file, nil, 0)))
-		}
-		equal(t, time.Since(began), time.Duration(0))
-	})
-}

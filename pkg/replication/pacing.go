@@ -14,6 +14,9 @@ import (
 // MinAdaptiveMoveRate is the lowest limit on moves, in bytes per second, if Config.MoveRate is not set.
 const MinAdaptiveMoveRate = iosched.MinBulkRate
 
+// newFileCost stands for the directories, markers and syncs with which a move stages and adopts a file.
+const newFileCost = 32 * iosched.OpBytes
+
 // schedulerOf returns the scheduler that a node shares with its host, or else a new one.
 func schedulerOf(space Space) *iosched.Scheduler {
 	if shared, ok := space.(interface{ Scheduler() *iosched.Scheduler }); ok {

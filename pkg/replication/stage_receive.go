@@ -234,6 +234,11 @@ func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *r
 		return h.fetchPart(ctx, node, msg, p, throttle)
 	}
 	return func(file int64, p []byte, off int64) (int, error) {
+		if off == 0 && throttle != nil && !throttle.IsSet() {
+			if err := h.scheduler.Bulk(ctx, nil, newFileCost); err != nil {
+				return 0, err
+			}
+		}
 		errs := make([]error, (len(p)+fetchBytes-1)/fetchBytes)
 		var parts sync.WaitGroup
 		for i := range errs {
