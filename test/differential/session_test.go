@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -191,6 +192,10 @@ var changesMetadata = setOf("CreateTopics DeleteTopics CreatePartitions AlterCon
 func (s *session) call(req kmsg.Request, hide ...string) (resp kmsg.Response, text string) {
 	s.Helper()
 	testwait.Within(patience).Holds(func() bool { // an error that lasts is the response
+		if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.TransactionID != nil || req.Key() == kmsg.TxnOffsetCommit.Int16() {
+			transactionalWrites.Lock()
+			defer transactionalWrites.Unlock()
+		}
 		s.send(req)
 		resp, text = s.receive(req, hide...)
 		return !transient.MatchString(text)
@@ -200,6 +205,10 @@ func (s *session) call(req kmsg.Request, hide ...string) (resp kmsg.Response, te
 	}
 	return resp, text
 }
+
+// transactionalWrites keeps those of parallel scenarios apart. Kafka verifies concurrent ones in one batch, and
+// chooses all their error codes by the version of one of them.
+var transactionalWrites sync.Mutex
 
 // begin is ask for a request that the broker holds. It uses a connection of its own, and the
 // function that it returns waits for the response.
