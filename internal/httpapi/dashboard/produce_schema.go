@@ -58,12 +58,13 @@ type topicSubject struct {
 	Subject string `json:"subject"`
 	Format  string `json:"format,omitempty"` // empty unless the registry has the subject
 	Error   string `json:"error,omitempty"`  // why that is unknown
+	Denied  bool   `json:"denied,omitempty"` // the viewer can write only plain text
 }
 
 func (d *Dashboard) subjectOf(ctx context.Context, topic string, part schema.Part) topicSubject {
 	s := topicSubject{Subject: topic + "-" + part.String()}
 	if !d.viewer(ctx).sees(auth.Read, auth.Topic(topic)) {
-		s.Error = "you need the permission Read on the topic to use schemas"
+		s.Denied, s.Error = true, "you need the permission Read on the topic to use schemas"
 	} else if enc, err := d.opts.Schemas.Encoder(ctx, part, schema.Name{Subject: s.Subject}, ""); err == nil {
 		s.Format = enc.Format()
 	} else if !errors.Is(err, schema.ErrNotFound) {

@@ -2,7 +2,7 @@ import { h, text } from "./dom.js";
 import { field, get, input, select } from "./forms.js";
 
 /**
- * @typedef {{subject?: string, format?: string, error?: string}} Subject see topicSubject in produce_schema.go
+ * @typedef {{subject?: string, format?: string, error?: string, denied?: boolean}} Subject see topicSubject in produce_schema.go
  * @typedef {{format?: string, schema_id?: number, message?: string}} Latest the key or value of the topic's latest record
  */
 
@@ -63,7 +63,7 @@ function partFields(part) {
       message.value = latest.message ?? "";
       if (found.format) encoding.value = "subject";
       else if (latest.schema_id) encoding.value = "id";
-      else if (found.error || latest.format) encoding.value = "";
+      else if ((found.error && !found.denied) || latest.format) encoding.value = "";
       element.hidden = false;
       fit();
     },
