@@ -141,7 +141,7 @@ func settingHint(f field, known []string) string {
 	case meant != "":
 		return "; did you mean " + meant + "?"
 	}
-	return "; docs/reference/kafka.md lists the settings"
+	return "; docs/reference/settings.md lists the settings"
 }
 
 func (p *parser) setting(f field, def *config.Def) string {

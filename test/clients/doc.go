@@ -7,7 +7,7 @@
 //	cluster_test.go       three nodes and etcd as processes
 //	programs_test.go      how the programs in other languages are compiled and started
 //	drive_test.go         starting agents, and what they said
-//	matrix_test.go        clients × features: the table in docs/reference/kafka.md
+//	matrix_test.go        clients × features: the table in docs/reference/tested-clients.md
 //	features_test.go      what a client does alone; admin_test.go, group_test.go: the others
 //	transactions_test.go  transactions, also through a gateway; kip848_test.go: the new group protocol
 //	failover_test.go      every client while every node is killed once

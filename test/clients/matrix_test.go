@@ -111,7 +111,7 @@ func (c *cells) set(t testing.TB, feature, client string, err error) {
 }
 
 // TestMatrix runs every feature with every client and compares the outcome with
-// the table in docs/reference/kafka.md; with -all and -update it writes the table.
+// the table in docs/reference/tested-clients.md; with -all and -update it writes the table.
 func TestMatrix(t *testing.T) {
 	if *update && !*all {
 		t.Fatal("-update needs -all: make test-clients-all UPDATE=1")

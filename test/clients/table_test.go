@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table in docs/reference/kafka.md instead of comparing it")
+var update = flag.Bool("update", false, "write the table in docs/reference/tested-clients.md instead of comparing it")
 
 const (
 	tableBegin = "<!-- made by test/clients: begin -->\n"
@@ -25,7 +25,7 @@ const (
 func checkTable(t *testing.T, table string) {
 	t.Helper()
 	table = versions(t) + "\n\n" + table + "\n"
-	path := filepath.Join("..", "..", "docs", "reference", "kafka.md")
+	path := filepath.Join("..", "..", "docs", "reference", "tested-clients.md")
 	doc, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

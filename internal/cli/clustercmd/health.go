@@ -33,7 +33,7 @@ node that is cut off reports the others as down.
 
 Exit codes: 0 healthy; 1 degraded: everything is served, but something needs attention;
 2 usage; 3 broken: some partitions are unavailable, or metadata can't be changed;
-5 no node responded. docs/reference/health.md explains each finding.`,
+5 no node responded. docs/operations/troubleshooting.md explains each finding.`,
 		Example: `  raftsman cluster health
   raftsman cluster health --watch
   raftsman cluster health --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,

@@ -8,6 +8,6 @@
 //
 // A Mask hides the names that a reader may not describe. Every route applies it to what it takes from here.
 //
-// A finding's Kind is for programs and does not change; docs/reference/health.md
+// A finding's Kind is for programs and does not change; docs/operations/troubleshooting.md
 // lists all kinds, with their severity and what to do.
 package health

@@ -83,7 +83,7 @@ func TestEveryKindIsShownAndDocumented(t *testing.T) {
 		}
 		return all.String()
 	}
-	shown, manual := read(scripts), read([]string{"../../../docs/reference/health.md"})
+	shown, manual := read(scripts), read([]string{"../../../docs/operations/troubleshooting.md"})
 	found := map[string]bool{"operation-refused": true, "operation-failed": true} // made of the state
 	for _, m := range kinds.FindAllStringSubmatch(read(sources), -1) {
 		found[m[1]] = true
@@ -97,7 +97,7 @@ func TestEveryKindIsShownAndDocumented(t *testing.T) {
 			t.Errorf("no script shows %s", kind)
 		}
 		if !strings.Contains(manual, "`"+kind+"`") {
-			t.Errorf("docs/reference/health.md does not explain %s", kind)
+			t.Errorf("docs/operations/troubleshooting.md does not explain %s", kind)
 		}
 	}
 }

@@ -1,52 +1,88 @@
 package config
 
 import (
+	"cmp"
+	"flag"
+	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// Every configuration that is known is in the documentation, with what it does
-// here.
+var update = flag.Bool("update", false, "rewrite docs/reference/settings.md")
+
 func TestDocumented(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "reference", "kafka.md"))
+	const (
+		path    = "../../../docs/reference/settings.md"
+		command = "go test ./internal/kafka/config -run TestDocumented -update"
+		marker  = "<!-- from here on generated: " + command + " -->\n"
+	)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, part, _ := strings.Cut(string(text), "\n## Configurations\n")
-	part, _, _ = strings.Cut(part, "\n## ")
-	lines := strings.Split(part, "\n")
-	line := func(name string) string {
-		for _, l := range lines {
-			if strings.HasPrefix(l, "|") && strings.Contains(l, "`"+name+"`") {
-				return l
-			}
+	head, _, _ := strings.Cut(string(text), marker)
+	defaultsOfTopics := index(derived())
+	own := slices.DeleteFunc(slices.Clone(BrokerNames()), func(name string) bool { return defaultsOfTopics[name] != nil })
+	want := head + marker +
+		settingsSection("Topics", "Default for all topics", TopicNames(), topicDefs, brokerDefaults) +
+		settingsSection("Groups", "Range", GroupNames(), groupDefs, defaultRange) +
+		settingsSection("Brokers", "Can be set", own, brokerDefs, func(d *Def) string { return map[bool]string{false: "Yes", true: "No"}[d.ReadOnly] })
+	if *update {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
 		}
+	} else if string(text) != want {
+		t.Errorf("%s is out of date: %s", path, command)
+	}
+}
+
+// settingsSection has a table of the settings that have an effect, and a list of the others.
+func settingsSection(title, column string, names []string, defs map[string]*Def, cell func(*Def) string) string {
+	text := fmt.Sprintf("\n## %s\n\n| Setting | Default | Meaning | %s |\n|---|---|---|---|\n", title, column)
+	var reasons []string
+	inert := map[string][]string{}
+	for _, name := range names {
+		d := defs[name]
+		if d.Inert == "" {
+			text += fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, shownDefault(d), d.Doc, cell(d))
+			continue
+		}
+		if inert[d.Inert] == nil {
+			reasons = append(reasons, d.Inert)
+		}
+		inert[d.Inert] = append(inert[d.Inert], name)
+	}
+	text += "\nThese are accepted without effect:\n\n"
+	for _, reason := range reasons {
+		text += fmt.Sprintf("- `%s`, because %s.\n", strings.Join(inert[reason], "`, `"), reason)
+	}
+	return text
+}
+
+func shownDefault(d *Def) string {
+	switch {
+	case d.Name == "auto.create.topics.enable": // the default of its flag, which a node always passes on
+		return "true"
+	case d.Default == "9223372036854775807" || d.Default == "2147483647":
+		return "unlimited"
+	}
+	return cmp.Or(WithUnit(d.Name, d.Default), d.Default)
+}
+
+func brokerDefaults(d *Def) string {
+	var names []string
+	for _, s := range Synonyms(d.Name) {
+		names = append(names, "`"+s.Name+"`")
+	}
+	return strings.Join(names, ", ")
+}
+
+func defaultRange(d *Def) string {
+	low, high := Brokers{}.boundsOf(d.Name)
+	if low.Def == nil {
 		return ""
 	}
-	for _, name := range TopicNames() {
-		d, _ := Topic(name)
-		if l := line(name); l == "" || (d.Inert != "") != strings.Contains(l, "without effect") {
-			t.Errorf("%s: %q", name, l)
-		}
-	}
-	for _, name := range GroupNames() {
-		d, _ := Group(name)
-		if l := line(name); l == "" || (d.Inert != "") != strings.Contains(l, "without effect") {
-			t.Errorf("%s: %q", name, l)
-		}
-	}
-	derived := map[string]bool{}
-	for _, list := range synonyms {
-		for _, s := range list {
-			derived[s.Name] = true
-		}
-	}
-	for _, name := range BrokerNames() {
-		d, _ := Broker(name)
-		if l := line(name); !derived[name] && (l == "" || (d.Inert != "") != strings.Contains(l, "without effect") || d.ReadOnly != strings.Contains(l, "read only")) {
-			t.Errorf("%s: %q", name, l)
-		}
-	}
+	return shownDefault(low.Def) + " to " + shownDefault(high.Def)
 }

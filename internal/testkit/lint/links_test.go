@@ -16,6 +16,7 @@ var (
 	docPath    = regexp.MustCompile(`\bdocs/(adr/\d{4}\b|[\w/-]+\.md(#[\w-]+)?)`)
 	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	codeBlock  = regexp.MustCompile("(?s)```.*?```")
+	redirect   = regexp.MustCompile(`^See \[.*\)\.\n$`)
 	notInSlugs = regexp.MustCompile(`[^\w -]`)
 )
 
@@ -48,7 +49,7 @@ func TestLinks(t *testing.T) {
 			}
 		}
 		page, inDocs := strings.CutPrefix(name, "docs/")
-		if inDocs && strings.HasSuffix(page, ".md") && page != "README.md" && !strings.HasPrefix(page, "adr/") && !strings.Contains(string(index), "("+page+")") {
+		if inDocs && strings.HasSuffix(page, ".md") && page != "README.md" && !strings.HasPrefix(page, "adr/") && !redirect.Match(text) && !strings.Contains(string(index), "("+page+")") {
 			t.Errorf("docs/README.md does not list %s", page)
 		}
 		return nil
