@@ -75,4 +75,21 @@
 // A partition is filled by its leader's refill (internal/replica/partition): batches keep
 // their offsets. Each object is checked as a whole before anything of it is sent.
 // Partitions open for producers when all of them are complete.
+//
+// # Non-obvious
+//
+//   - Producer state and leader epochs are not restored. New producer ids start above those in the
+//     backup, because a reused id could make a new batch look like a duplicate.
+//   - A backup that retention overtakes completes with gaps. Starting over might never end, and failing
+//     would stop every backup of a topic that is trimmed all the time.
+//   - A command that cannot write its lock still runs, because read-only locations and full volumes
+//     must work.
+//   - Prune does not give up when a backup runs, or overlapping schedules would free nothing. It keeps
+//     an interrupted backup's objects for a day while there is room, or a first backup that needs
+//     several runs would never finish.
+//   - --keep-within counts from the present. Counting from the newest backup would keep data too long
+//     when backups pause.
+//   - A location has one key, because a second recipient could decrypt but not authenticate.
+//   - The command requests the security state from every node as a superuser. So each node audits the
+//     export, and none can fetch the CA's key from another by that route.
 package backup

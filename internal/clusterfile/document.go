@@ -3,6 +3,12 @@
 // Parse reads a document. Cluster.Plan compares it with a cluster and has the changes validated, and
 // Cluster.Apply sends them. Cluster.Export goes the other way. All of it uses the Kafka protocol and keeps
 // no state, so after any failure a new plan has exactly the remaining changes.
+//
+// # Non-obvious
+//
+//   - All requests go to the controller, which sees its own writes and holds a lease in etcd.
+//   - Passwords are compared by logging in. A stored digest would be new state, and easier to attack
+//     than the credential.
 package clusterfile
 
 import (

@@ -1,13 +1,3 @@
-// Package delivery hands the records of the partitions that a node leads to the members of share groups.
-//
-// A window has the locks of one group in one partition. It lives for one leader epoch and one state
-// epoch, so an election, a split or a reset releases its records. Every other change of a record's status
-// is committed to the partition's raft log before it takes effect.
-//
-// # Lock order
-//
-// window.reading, Service.mu, window.mu, claims.mu, the partition's locks, waiters.mu. Nothing is committed and no
-// caller's function is run under Service.mu or window.mu.
 package delivery
 
 import (

@@ -1,5 +1,8 @@
 // Package dial is where all connections to the Kafka and HTTP ports of nodes are made. It also looks up
 // names for all connections, so that slow DNS does not count against a timeout: see Lookup and WithTimeout.
+//
+// The table of names belongs to the process, because gRPC and franz-go connect in the background, where
+// no caller's context reaches.
 package dial
 
 import (

@@ -3,6 +3,9 @@
 // A job notes the result of each attempt on the node's board, and health shows the failures that last.
 // The board travels with the node's logger, so whatever can log a failure can report it. With any other
 // logger, as in a command, notes are discarded.
+//
+// A new job needs a line in jobs.go and a call. A failure ends with a success, with its subject, or
+// when it stops repeating, so idle partitions cost nothing.
 package jobs
 
 import (

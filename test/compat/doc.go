@@ -14,4 +14,27 @@
 //
 // The guards have the build tag compat and need build.sh and bin/raftsman; `make
 // test-compat` runs all three. planted.sh checks that each guard detects a break.
+//
+// The source checks rely on two conventions: metric names are built from constants, and a function that
+// builds an etcd key returns a prefix field followed by the rest of the key.
+//
+// # Scripts
+//
+// A case is one line of bash, with the helpers of testdata/functions.sh.
+//
+//	! COMMAND                   A release may refuse it. Any other case must succeed with the release.
+//	{http1}, {kafka2}, {etcd}   These are the cluster's addresses. Commands use node 1 by default.
+//	@since COMMIT               The following cases apply from this release on.
+//	@examples [except] PATTERN  This runs the remaining examples that match, or all others.
+//	@stop node 3                This and other steps are written in Go, in actions_test.go.
+//
+// TestBehaviour compares the exit code, the HTTP status and content type, JSON values, the text that
+// consume, jq, grep or sort prints, the stored records and the changed etcd values. Any panic in the
+// working tree fails it. Between cases it waits until operations have ended and the nodes have caught
+// up with etcd, and it retries no case. Against 0.1.0, the working tree's commands get
+// RAFTSMAN_COMPAT=1.
+//
+// The examples come from the release's --help, README and manual. rules_test.go skips or rewrites them.
+// One that still has an address or an absolute path fails without being run, which catches mistakes but
+// is no sandbox. A script starts only after its commands have identified the test's own cluster.
 package compat

@@ -6,6 +6,18 @@
 //
 // It changes no source file: all mutants reach the compiler at once through go test -overlay, each behind a switch.
 // It exits with 1 if too many mutants survive, and with 2 if it could not test them.
+//
+// # Kinds
+//
+//	negate, guard   The condition of an if is inverted, or is never true.
+//	boundary        < and <=, or > and >=, are swapped.
+//	logic, operand  && and || are swapped, or one operand is ignored.
+//	drop            A call or an assignment is skipped.
+//
+// Test helpers, logging, metrics, locks, invariants, plain error checks and files for other build tags
+// are not mutated. A mutant is found if a test that reaches it fails twice, or exceeds -timeout or
+// -memory twice. A changing load can cause timeouts, so try those again with -only. The packages of
+// -also first run with all survivors at once, where one can hide another.
 package main
 
 import (

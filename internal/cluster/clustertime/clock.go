@@ -1,9 +1,3 @@
-// Package clustertime gives a node the time of day that a majority of the nodes has.
-//
-// A node keeps a lower and an upper bound of that time, which advance with its monotonic clock. It reads
-// its peers' clocks regularly, and moves the bounds only as far as a majority requires. Deletions by age use
-// the lower bound and timestamps the upper one, so neither a fast nor a slow clock makes anything expire
-// early. While the node's own clock is within Tolerance of a bound, it is used unchanged.
 package clustertime
 
 import (

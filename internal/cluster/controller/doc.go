@@ -63,4 +63,17 @@
 //   - A cancelled move, or one whose new replica is lost, returns to the former replica ids only while a
 //     new replica is lagging. With a stale status that can be too late: the node has removed the former
 //     replica and refuses to open it, and reincarnate replaces it.
+//   - An empty shard is deleted only when its leader reports no partitions too. One that has lost its
+//     majority for good is deleted if every placed partition has an assignment and none names it.
+//   - Assignments keep a copy of their shard's placement for etcdctl scripts and older nodes. Nodes act
+//     only on the shard's key, so a stale copy is harmless.
+//   - A merge needs sources with the same nodes and preferred leader, all replicas in sync and no full
+//     disk, because a seal cannot be undone. It changes no node's load, so the balancer does not undo
+//     it. Each seal carries the whole plan, so the other sources follow without etcd.
+//   - During an outage the balancer moves only raft groups with all replicas in sync. The missing node
+//     counts in the average that no move may pass. Bytes and preferred leaders have no such bound, so
+//     they wait.
+//   - Nodes treat a topic's key that an operator has put as invalid until the controller completes it,
+//     so that needs no new format. A name that has assignments never gets a new id.
+//   - A plan covers the whole view, so Run rests ten times as long as it took, up to a second.
 package controller

@@ -13,4 +13,7 @@
 //     until a member has passed, or the first round of probes has ended. So does one that was unused for a minute.
 //   - etcd checks the user after it has caught up, so a probe that is denied has passed.
 //   - Client.Endpoints and the connection's state ignore all this. The connection is ready while any member is connected.
+//   - SetEndpoints cannot replace the balancer: open watches stay on a removed member, and a name with
+//     several addresses is one endpoint. Closing the connection would leave writes with an unknown
+//     result.
 package etcdclient

@@ -27,4 +27,5 @@
 //   - A learner answers no clients, so its endpoint is used once it was promoted.
 //   - etcd takes one learner at a time: the third node waits until the second was
 //     promoted. A lock in etcd keeps two nodes from both being the third.
+//   - A silent member is never removed automatically.
 package etcdmember

@@ -10,4 +10,12 @@
 //
 // A finding's Kind is for programs and does not change; docs/reference/health.md
 // lists all kinds, with their severity and what to do.
+//
+// # Non-obvious
+//
+//   - Text must name a group as group "NAME", and a topic as topic NAME or NAME/0. Elsewhere a Mask
+//     leaves plain words and numbers alone, because the gap would reveal the name. The causes of
+//     mirrors are the exception, since a source words them freely.
+//   - An etcd member without a connection is only informational, because scripts rely on "healthy"
+//     while one is stopped.
 package health

@@ -35,4 +35,9 @@
 //     therefore in etcd before it is written, and one that supersedes another also gets the object
 //     <cluster id>/store-<id>. That object counts if the marker has another id.
 //   - The controller's work runs outside its term's goroutine, so a hung mount delays no election.
+//   - Signs are numbered above all that the store has. A cluster remembers only 16, and takes lower
+//     numbers for its own past, which an older copy of the store can bring back.
+//   - A record of signs on each disk would take every reverted disk for a clone. Swapping it in etcd
+//     also proves that the view was current. So a node that starts without etcd deletes nothing.
+//   - A claim names a sign, so it cannot approve a later conflict.
 package tierstore

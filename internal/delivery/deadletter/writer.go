@@ -7,6 +7,10 @@
 // dead-letter topic any more. A node without etcd relies on the newest metadata among its peers instead.
 //
 // Memory is bounded by one read, a batch of largeBytes for each worker, and one larger letter.
+//
+// The right to read a copied record is checked when the letter is written, for the users who configured
+// the copies, because the group's topics can change. A denial leaves only the headers, so removing a
+// user stops no queue.
 package deadletter
 
 import (

@@ -9,6 +9,11 @@
 // A failover can write a letter twice, so only a job's last letter reopens it. A round reads the states first
 // and then the rest of the letters: if a job was done in the state, it has seen all its confirmed letters.
 // Letters that were written after the run began are never used, or jobs that keep failing would keep it going.
+//
+// The request is a tagged field of AlterShareGroupOffsets without topics, which gateways forward and
+// which cannot make an older node reset anything. A mark is no offset, so each run reads the whole
+// dead-letter topic. Backups and mirrors copy the marks with the finished offsets. A missing record
+// stops its partition, because a later run could not return to it.
 package redrive
 
 import (

@@ -40,4 +40,14 @@
 //
 // Each message says when it was made, each node's figures say when they were
 // measured, and why there are none since. Nothing that is old is shown as new.
+//
+// # Non-obvious
+//
+//   - One function creates all elements from text, and the Content-Security-Policy requires trusted
+//     types, so records cannot become markup.
+//   - Tables are paged, so that the browser's search and screen readers work.
+//   - A search uses single Fetch requests, because a consumer would buffer a response from every
+//     leader. It ends with its HTTP request.
+//   - Each node keeps its own history for the charts. Constant polling would cost the square of the
+//     number of nodes.
 package dashboard

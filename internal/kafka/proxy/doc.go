@@ -51,4 +51,7 @@
 //     a new one.
 //   - The answer to a Fetch has no session: nodes are asked without one too, since the
 //     partitions of a client may change nodes at any time.
+//   - The gateway holds no records of share groups, whose locks could expire here. It fetches from one
+//     node at a time without waiting, and parks a request for no records at each empty node to learn of
+//     changes.
 package proxy

@@ -1,4 +1,15 @@
 // Package loss says what a failover to a mirror would lose now. It is pure. ADR 65 lists its users.
+//
+// # Non-obvious
+//
+//   - The controller's last reading of the source is only in memory, because it changes with every
+//     offset commit. A promotion reads the ends again, unless it is forced.
+//   - The advice to restart producers follows the entries that hold a promotion back, and are lasting
+//     or a transaction.
+//   - The command itself assesses the status of an earlier release. That controller promotes by its own
+//     rules, so the command first warns of a stuck loss.
+//   - Excluding a mirrored topic does not stop its copy, or it would be promoted with an unreported
+//     loss.
 package loss
 
 import (

@@ -4,6 +4,16 @@
 //  2. Save their records (save.go).
 //  3. Move consumer groups back to where the records may differ (groups.go).
 //  4. Have each partition emptied, if it still has the same halt.
+//
+// # Non-obvious
+//
+//   - The client saves records and moves groups first, so its own rights apply, and a killed command
+//     forgets no work.
+//   - A moved offset keeps its origin, or the mirror would keep a group that the source has deleted.
+//   - Each life of a log has its own file names, so apply changes no file, and transfers and repairs
+//     never mix two lives. Objects are given up as when tiering is disabled.
+//   - Share groups restart at the log start. A start beyond the end would skip new records after a
+//     forced promotion.
 package recopy
 
 import "errors"

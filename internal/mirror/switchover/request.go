@@ -1,12 +1,3 @@
-// Package switchover exchanges the roles of a primary, the source, and its standby, the target.
-//
-//	target  Prepare  chooses the switch's id, and begins a promotion that waits
-//	source  Seal     stops writes; its controller then stores a digest of the ends
-//	target  Confirm  gets the digest; its controller promotes at exactly those ends
-//	source  Reverse  follows the target from those ends
-//
-// Until the target's controller has decided, Cancel at the target and then Unseal at the source undo a switch.
-// All state is in the two mirrors' keys, so a Driver may stop at any point, and several may run at once.
 package switchover
 
 import (

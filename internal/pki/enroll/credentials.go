@@ -1,25 +1,3 @@
-// Package enroll gets a node its certificate and keeps it current, and runs the cluster's
-// built-in CA.
-//
-// # On disk
-//
-// In security/ of the data directory, readable only by its owner:
-//
-//	secured              exists once the node has run secured; it then never runs otherwise
-//	node.pem             the certificate chain and its key
-//	ca.pem               the trusted CAs
-//	authority.json       pki.Authority, on the nodes that hold the CA's key
-//	authority.next.json  the next one, until etcd has accepted it
-//	restore.json         Restore, until the node has secured the cluster with it
-//
-// With an operator's own certificates, node.pem and ca.pem are checked copies for the embedded
-// etcd, which reads its files at each handshake and could meet a half-written pair.
-//
-// # Trust
-//
-// The key "security" in etcd says which generation of the CA is current, and which nodes hold its
-// key. A node that is behind asks a holder, over mutual TLS under the CAs that it trusts already.
-// So no key is in etcd, and no CA is trusted because etcd names it.
 package enroll
 
 import (

@@ -7,6 +7,9 @@
 // outlive a change of the trusted CAs.
 //
 // A nil *Keyring stands for a process without security: it leaves listeners and dialers as they are.
+//
+// TLS is not configured for each listener: SNI chooses a second certificate. Records are gathered in
+// wire.go, also because crypto/tls cannot resume a write after a deadline.
 package tlsnet
 
 import (

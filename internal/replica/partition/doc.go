@@ -75,6 +75,21 @@
 // the last replica has removed the values before them (grace.go). A backup keeps the leader from
 // deciding until it has read the log (compact_hold.go).
 //
+// # Mirrors
+//
+// Mirroring is separate from a restore, which suspends compaction and is hidden from backups. Its state
+// only rises: by generation, and within one from sealed to mirrored to promoted. In generation 0 only
+// an empty partition begins mirroring.
+//
+// The source's producer ids never enter the deduplication state, or a local producer with an equal id
+// would have new records dropped as duplicates. A promotion aborts open transactions, so that such a
+// producer cannot commit them.
+//
+// A sealed partition still acknowledges the retry of a stored batch, and lets its open transactions
+// continue. A cancelled switch keeps the local producers, and the next promotion or a divergence
+// forgets them. A reversal keeps only the start offsets of share groups, and the mirror brings their
+// finished offsets back.
+//
 // # Non-obvious
 //
 //   - A new leader serves no read before the epoch start of its term is applied: its high watermark
@@ -87,6 +102,12 @@
 //     Opening them empty while a manifest exists would delete them.
 //   - An entry that cannot be applied breaks the whole replica: it applies nothing more and takes
 //     no snapshot, so the raft log keeps everything.
+//   - A shard's partition has no file that names it, and no directory until its first write. Either
+//     would cost an fsync while its neighbours wait. A deleted one's directory is renamed to a marker,
+//     which works on a full disk. The marker stays until a durable manifest lacks the partition.
+//   - A request wakes each shard's proposer once, after its last batch or at 1 MiB. It does not lock
+//     the proposer out, because slow validation would stall its neighbours.
+//   - A slow leader does not write a retried batch again.
 //
 // # Lock order
 //

@@ -33,6 +33,14 @@
 //   - A listed object may belong to another history: see remote.Writer. Offsets without a trusted object
 //     become a gap, which reads like a missing object.
 //   - Chunks are cached by replica and offset, so a hit needs no index.
+//   - The cache is in memory, because one on disk would compete for the space that tiering frees. Equal
+//     shares for each connection would not protect a reader from many slow ones.
+//   - All reachable replicas probe before an eviction, because the leader may use another copy of the
+//     store.
+//   - A disk that is filling up overrides local retention and copy lag. Evicting loses nothing, and
+//     refusing producers is worse.
+//   - A recovery plans its adoption before the decision, so that the operator sees it. In doubt the
+//     survivor wins. Refusing instead needs a flag, because scripts rely on success.
 //
 // # Lock order
 //

@@ -1,6 +1,3 @@
-// Package iosched paces the background work on a volume, so that the write-ahead log goes first. It needs no
-// knowledge of the volume's limits: work that follows the log runs at a multiple of the log's rate, and the
-// rest at the highest rate that leaves the latency of writes alone. ADR 68 has the argument.
 package iosched
 
 import (

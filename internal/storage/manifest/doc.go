@@ -48,4 +48,9 @@
 // When more than half of a file is superseded it is written anew: live records
 // to a temporary file, fsync, rename to the next generation, fsync of the
 // directory, removal of the old one. Open takes the newest generation.
+//
+// # Non-obvious
+//
+//   - This log is separate from the write-ahead log, because its records live long and it is rewritten
+//     instead of recycled.
 package manifest

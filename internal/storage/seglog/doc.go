@@ -141,4 +141,15 @@
 //     after a crash, and replay writes the same bytes.
 //   - Retention and time lookups trust MaxTimestamp, so record.Batch.Admit computes it
 //     from the records. Where a stored batch has none (-1), its base timestamp stands in.
+//   - Compaction hashes keys with SHA-256, because a producer can construct MD5 collisions.
+//   - Writes are direct, so even recent records come from the disk once they have left the tail. A
+//     first read of 256 KiB or more is direct too, which saves a third of the node's CPU. Once a range
+//     is read again, the log uses the page cache until it is reopened, so a second lagging consumer
+//     costs one extra pass.
+//   - POSIX_FADV_WILLNEED for the next fetch made cold reads no faster, and cost a third more CPU.
+//     tcp_notsent_lowat saved none.
+//   - A full follower must remove segments before it can store a manifest without them. The start
+//     marker makes that safe in a crash. From feature level 7 it can remove the active segment too.
+//     Manifests then keep the removed offsets and size, because the replica may continue from a raft
+//     log, and must end that segment where the others did.
 package seglog

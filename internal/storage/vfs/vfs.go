@@ -10,6 +10,11 @@
 //     Callers stop; they never retry (fsync can report an error once and then
 //     lie, see "fsyncgate"). The next process may read them from the cache, and
 //     writes them again before it relies on them.
+//
+// [Watched] compares the names of the logs with their files twice a second. A check in each commit
+// would add a path lookup to every acknowledgement, and the file could still vanish afterwards.
+// Segments are too many for that, so the node sweeps them at a fixed rate, and again for each approval.
+// inotify would need a watch for each partition, and misses mounts.
 package vfs
 
 import (

@@ -17,4 +17,12 @@
 //	enospc.go  writes that wait for room
 //	tail.go     recent entries in memory
 //	inspect.go  reading a log offline
+//
+// # Fairness between groups
+//
+//   - A batch is sized to about 100 ms, and votes overtake other groups' backlog. A saturated disk
+//     loses a little throughput to that.
+//   - Slow raft groups must not keep the log full, or all others would take snapshots without a pause.
+//     The log copies a few such entries forward early. A group with more releases them, unless a
+//     follower that needs them is up or lacks only a few.
 package wal

@@ -1,12 +1,3 @@
-// Package simtest runs each test of a package as a simulation: in a process of its own, in which time and TCP
-// are simulated and a seed decides the order of goroutines and every random number. Files are real.
-// A package opts in with
-//
-//	func TestMain(m *testing.M) { simtest.Main(m) }
-//
-// Simulations need the overlay of simgo, which `make test` uses. Without it, or with RAFTSMAN_DRIVER=tcp,
-// the same tests run in real time over TCP. So does a test that calls RealTime, starts a process, waits for
-// a pipe, or uses UDP or testing/synctest.
 package simtest
 
 import (

@@ -81,4 +81,50 @@
 //   - A request to redrive a record excuses one return of a finished record, or one fall of its count.
 //     A record returns at most once for each of its dead letters.
 //   - A redriven record is accepted or gets another letter, and the final redrive omits none.
+//
+// # Violations
+//
+//	lost, changed          A committed record is missing, or its offset later held another.
+//	duplicate              A record is stored twice.
+//	refused-record         A record is stored although it was refused.
+//	fabricated, misplaced, impossible-offset
+//	                       A record or offset was never written, or not to this partition.
+//	order, producer-order  Records contradict the order of acknowledgements, or of a producer.
+//	producer-forgotten     An idempotent producer with one batch in flight got a sequence error.
+//	gap, went-back         A reader skipped records, or received earlier ones.
+//	stale-read             A leader lacked committed records.
+//	out-of-range           A valid offset was refused.
+//	start-went-back, start-too-high, not-deleted
+//	                       The log start contradicts the deletions.
+//	epoch-changed, epoch-order, two-leaders
+//	                       Leader epochs are inconsistent.
+//	time                   A search by time missed the first matching offset.
+//	commit-lost, commit-went-back, commit-made-up
+//	                       A group's committed offset is inconsistent.
+//	two-owners             Two members owned a partition at once.
+//	aborted-read, undecided-read
+//	                       A committed read showed an aborted or open transaction.
+//	torn-transaction, lost-transaction
+//	                       A transaction is partly visible, or absent after its commit.
+//	fenced-commit          A fenced producer committed.
+//	processed-twice, not-processed
+//	                       An input has two committed outputs, or none.
+//	hanging-transaction    A transaction is still open after the recovery.
+//	not-delivered          A share group passed an unfinished record.
+//	delivered-again        A finished record came back without a redrive.
+//	delivery-limit, exhausted-early
+//	                       A delivery count contradicts the limit.
+//	delivery-not-counted, delivered-early
+//	                       A released record came back without a higher count, or during its back-off.
+//	redriven-twice, redrive-lost
+//	                       Redrives brought a record back too often, or not at all.
+//	divergence             Replicas differ.
+//	object-lost            An object in tiered storage is missing or corrupt.
+//	unauthorized-access    A client without a valid login was served.
+//	refused                A client was refused for its login, an ACL or a certificate.
+//	failed-request         A request failed before any fault.
+//	failed-step            An operator's step failed.
+//	unavailable            A partition exceeded the availability bound.
+//	not-recovered          The cluster did not recover within --recovery.
+//	malformed              The history is invalid.
 package check

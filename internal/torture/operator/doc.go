@@ -18,4 +18,31 @@
 //
 // A [Drill] is a run of its own, with two clusters that exchange their roles. It has its own load and checks,
 // because the history's checker knows one cluster, which never loses a record.
+//
+// Each of its clusters has three nodes, one etcd member and a store, with plain, compacted, tiered and
+// unmirrored topics. Producers, transactions, a consumer group and a share group keep running on a
+// sealed cluster until the other is writable. Commands are cancelled, killed or run twice at once, and
+// half of their steps start a fault. Up to one round in six forces a promotion, and fails back with
+// "mirror recopy", whose saved records count as kept.
+//
+// One more command, 20 s after the faults, must finish or cancel the switch. Both clusters must then be
+// healthy, with equal logs and group offsets. They must never both report "healthy" for 20 s while
+// neither takes a partition's records.
+//
+// # Inspections
+//
+// An inspection follows the remedies that each node's health prints, and then writes to and reads back
+// the operator's topics. It also compares a mirror with its source, at both isolation levels. The
+// search for leftovers skips the write-ahead log and quarantined data, and covers goroutines only in
+// the simulation.
+//
+// # Only in the simulation
+//
+//   - Two topics have a retention of four minutes, which is judged by the true time (expiry.go).
+//     deletionProcedures lose objects, start a clone and overtake a backup.
+//   - The operator impairs etcd, the network, a disk or the store, waits 20 s, and then uses the
+//     cluster and judges its health (action_impair.go). A fault of one node or etcd member may stop no
+//     client for a minute. No finding may blame only working nodes for a minute, or outlast its cause
+//     by five.
+//   - It mirrors a cluster of one node, and forces half of the promotions (action_mirror.go).
 package operator

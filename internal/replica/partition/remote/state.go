@@ -1,13 +1,3 @@
-// Package remote holds the replicated record of a partition's segments in tiered storage, and the
-// format of their index objects. It has no locks and never contacts a store.
-//
-// Each remote segment has two objects, which never change:
-//
-//	<cluster id>/<topic id>/<partition>/<base offset>-<id>.log     record batches
-//	<cluster id>/<topic id>/<partition>/<base offset>-<id>.index   see Index
-//
-// A manifest has no room to list them. Each index therefore lists the earlier segments of its run,
-// and the State has one summary for each run.
 package remote
 
 import (

@@ -1,10 +1,3 @@
-// Package share holds the delivery state of a partition's share groups (KIP-932). It takes no locks,
-// does no I/O and reads no clock.
-//
-// [State] is replicated. For each group it has a start offset, and ranges above it that were delivered
-// before, are done, or wait for the dead-letter topic. [Locks] say which member holds which offsets,
-// and exist only on the leader. They turn acknowledgements into ranges for the State, and keep those
-// offsets locked until the ranges are committed.
 package share
 
 import (

@@ -1,0 +1,23 @@
+// Package share holds the delivery state of a partition's share groups (KIP-932). It takes no locks,
+// does no I/O and reads no clock.
+//
+// [State] is replicated. For each group it has a start offset, and ranges above it that were delivered
+// before, are done, or wait for the dead-letter topic. [Locks] say which member holds which offsets,
+// and exist only on the leader. They turn acknowledgements into ranges for the State, and keep those
+// offsets locked until the ranges are committed.
+//
+// # Non-obvious
+//
+//   - Statuses and delivery counts only rise, except in a redrive. After a commit with an unknown
+//     outcome, the leader therefore drops just those locks.
+//   - Records that wait for a dead-letter topic outlive the log start, and block a reset or deletion.
+//   - Lost records are counted in the State, because a leader's counter could end before a scrape.
+//     Apply reads no records, so it counts offsets less the latest transaction markers.
+//   - A mirror replaces finished offsets, unless local clients have finished records that the source
+//     has not.
+//   - A group that is short of memory can still fill its holes and take the record at its start, so
+//     abandoned groups cannot block others.
+//   - With back-off, the window counts only unfinished first deliveries and waiting dead letters. Each
+//     waiting record can cost two ranges, which every acknowledgement copies. That is the reason for
+//     MaxWaiting.
+package share
