@@ -70,10 +70,13 @@ func listFiles(ctx context.Context, place Place, prefix string) (map[string]file
 	})
 }
 
+// parallelCalls is how many calls inParallel runs at once.
+const parallelCalls = 8
+
 // inParallel calls do for a few items at a time, until one call fails.
 func inParallel[T any](items []T, do func(i int, item T) error) error {
 	group, failed := errgroup.WithContext(context.Background())
-	group.SetLimit(8)
+	group.SetLimit(parallelCalls)
 	for i, item := range items {
 		if failed.Err() == nil {
 			group.Go(func() error { return do(i, item) })

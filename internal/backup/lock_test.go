@@ -219,6 +219,26 @@ func TestPruneWithALockThatCannotBeRenewed(t *testing.T) {
 	})
 }
 
+// A backup cannot wait for such a prune, so it may end while the prune still has objects to delete.
+func TestPruneWithoutALockStopsAtANewPlan(t *testing.T) {
+	inBubble(t, func(t *testing.T, place Place) {
+		storeBackup(t, place, 1, 0, 30, false)
+		storeBackup(t, place, 2, 0, 1, true)
+		const deletion = time.Second
+		slow := hooked{place, "delete", "data/", func() error { time.Sleep(deletion); return nil }}
+		pruned := make(chan error)
+		go func() {
+			_, err := Prune(t.Context(), refusing(slow, "put", "", fs.ErrPermission), keepOne)
+			pruned <- err
+		}()
+		time.Sleep(deletion / 2)
+		storeBackup(t, place, 3, 0, 30, false)
+		time.Sleep(deletion)
+		storeBackup(t, place, 3, 0, 30, true)
+		expect.That(<-pruned, len(verifyAll(t, place))).Is(t, nil, 2)
+	})
+}
+
 func TestPruneOfAFullVolumeRemovesUnfinishedWrites(t *testing.T) {
 	for plan, left := range map[bool]error{true: fs.ErrNotExist, false: nil} {
 		place := tempPlace(t)

@@ -195,6 +195,10 @@ func (p *pruner) removeReusable(ctx context.Context, s *survey) error {
 		if p.lock == nil {
 			_ = p.takeLock(ctx) // there may be room now
 		}
+		// No backup waits for a prune without a lock, so each deletion must directly follow a check.
+		if next := batches[0]; p.lock == nil && len(next) > parallelCalls {
+			batches = slices.Replace(batches, 0, 1, next[:parallelCalls], next[parallelCalls:])
+		}
 		if err = p.checkUnchanged(ctx, s); err == nil {
 			err, batches = p.remove(ctx, batches[0]), batches[1:]
 		}
