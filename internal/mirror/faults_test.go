@@ -83,9 +83,8 @@ func TestForcedPromotionInterruptsTheSource(t *testing.T) {
 	dst.write("a", 0, 1)
 }
 
-func TestPromotionSurvivesFaults(t *testing.T) {
-	t.Parallel()
-	src, ctx := startSite(t, 1, nil), t.Context()
+// startBehindRelays returns a site with three nodes, and each node's relay to etcd.
+func startBehindRelays(t *testing.T) (*site, map[int32]*testcluster.Relay) {
 	toEtcd := map[int32]*testcluster.Relay{}
 	t.Cleanup(func() {
 		for _, relay := range toEtcd {
@@ -94,10 +93,47 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 	})
 	dst := startSite(t, 3, func(c *node.Config) {
 		relay, err := testcluster.NewRelay(strings.TrimPrefix(c.Etcd.Endpoints[0], "http://"))
-		src.must(relay, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		toEtcd[c.NodeID], c.Etcd.Endpoints = relay, []string{"http://" + relay.Addr()}
 		testcluster.ShortLease(c)
 	})
+	return dst, toEtcd
+}
+
+func TestLeaderWithoutEtcdReportsThatItRefusesProducers(t *testing.T) {
+	t.Parallel()
+	src := startSite(t, 1, nil)
+	dst, toEtcd := startBehindRelays(t)
+	src.create("a")
+	dst.mirror("a", src)
+	var status report.Mirror
+	read := func() {
+		status = report.Mirror{}
+		_ = json.Unmarshal([]byte(dst.request(http.MethodGet, "/mirrors/a?partitions=true", "")), &status) // callers wait for a valid one
+	}
+	testwait.True(t, "a leader", func() bool { read(); return status.Lag != nil && status.Refusing == 0 })
+	leader := status.Topics[0].Partitions[0].Leader
+	toEtcd[leader].Turn(testcluster.Held, testcluster.Held, 0)
+	dst.asked = leader%3 + 1
+	src.Stop(1) // the promotion waits
+	dst.post("a/promote", `{}`, `"promoting"`)
+	testwait.True(t, "the report", func() bool { read(); return status.Refusing == 1 })
+	_, err := dst.produce("a", 0)
+	dst.must(nil, contains(err, "POLICY_VIOLATION"))
+
+	toEtcd[leader].Turn(testcluster.Open, testcluster.Open, 0)
+	testwait.True(t, "the leader to know of the promotion", func() bool {
+		read()
+		return status.State == "promoting" && status.Topics[0].Partitions[0].Leader > 0 && status.Refusing == 0
+	})
+}
+
+func TestPromotionSurvivesFaults(t *testing.T) {
+	t.Parallel()
+	src, ctx := startSite(t, 1, nil), t.Context()
+	dst, toEtcd := startBehindRelays(t)
 	src.create("a", "b")
 	dst.mirror("a", src)
 	dst.mirror("b", src)

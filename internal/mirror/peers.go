@@ -99,6 +99,7 @@ func (s *Service) localProgress(mirror string) progress {
 		id := v.Topics.Get(r.Topic).ID
 		if p, ok := s.opts.Replicas.Get(peers.PartitionID{TopicID: id, Index: r.Partition}); ok {
 			if now := p.Mirror().Progress(); r.End <= now.Offsets.HighWatermark && (now.Promoted || r.State != report.Promoted) {
+				r.Refusing = p.Mirror().RefusesForGood()
 				led[id] = append(led[id], r)
 			}
 		}
@@ -133,7 +134,7 @@ func mergeProgress(v *cluster.View, mirror string, nodes []progress) map[string]
 		for id, reports := range led {
 			for _, r := range reports {
 				if r.Generation < v.Topics.Get(r.Topic).Mirror.Generation { // its leader has not seen the seal
-					r = report.Partition{Topic: r.Topic, Partition: r.Partition, Leader: r.Leader, State: report.Starting, Generation: r.Generation}
+					r = report.Partition{Topic: r.Topic, Partition: r.Partition, Leader: r.Leader, State: report.Starting, Generation: r.Generation, Refusing: r.Refusing}
 				}
 				if all := byID[id]; r.Partition >= 0 && int(r.Partition) < len(all) && supersedes(r, all[r.Partition]) {
 					all[r.Partition] = r

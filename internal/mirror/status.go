@@ -168,6 +168,7 @@ func describeTopic(name string, m cluster.TopicMirror, local []report.Partition,
 	t := report.Topic{Name: name, State: string(m.State), Summary: emptySummary()}
 	for _, p := range local {
 		p.Topic = name
+		p.Refusing = p.Refusing && (m.State == cluster.TopicPromoting || m.State == cluster.TopicPromoted)
 		p = o.measure(p)
 		t.States[p.State]++
 		add(&t.Summary, summarize(p))
@@ -194,6 +195,9 @@ func summarize(p report.Partition) report.Summary {
 	if p.Lag == nil && p.SourceEnd != nil {
 		s.LastKnownLag = new(max(*p.SourceEnd-p.End, 0))
 	}
+	if p.Refusing {
+		s.Refusing = 1
+	}
 	if p.State == report.Promoted {
 		if s.Lag, s.LagSeconds = new(int64), new(float64); s.LastKnownLag != nil {
 			s.Late = *s.LastKnownLag
@@ -209,6 +213,7 @@ func add(total *report.Summary, part report.Summary) {
 	}
 	total.Copied += part.Copied
 	total.Missed += part.Missed
+	total.Refusing += part.Refusing
 	total.Late += part.Late
 	total.AbortedTransactions += part.AbortedTransactions
 	total.Lag, total.LastKnownLag = sum(total.Lag, part.Lag), sum(total.LastKnownLag, part.LastKnownLag)

@@ -50,6 +50,7 @@ type outcome struct {
 	Aborted []aborted   `json:"aborted,omitempty"`
 
 	writable int  // partitions
+	unaware  int  // partitions whose leaders do not know of the promotion
 	refusing bool // some topic still refuses producers with an error that they do not retry
 	released bool // some topic has left the mirror, and this cluster is still a standby
 }
@@ -153,13 +154,18 @@ func (p *promotion) await(cmd *cobra.Command) (now outcome, err error) {
 			case time.Since(lastSeen) > staleStatus:
 				return exitcode.With(exitcode.Cancelled, fmt.Errorf("the promotion was cancelled; see raftsman mirror status %s", p.name))
 			}
+			if now.unaware > 0 {
+				return fmt.Errorf("the leaders of %d of %d partitions have not yet read the promotion from etcd; see raftsman cluster health", now.unaware, now.Partitions)
+			}
 			return errors.New(cmp.Or(strings.Join(delays(m).Brief(), "; "), strings.Join(m.Waiting, "; "),
 				fmt.Sprintf("%d of %d partitions are writable", now.writable, now.Partitions)))
 		})
 	}
 	finished := func() bool { return !now.refusing && now.writable == now.Partitions }
 	// Waiting is empty until the controller has read the source for this promotion.
-	near := func() bool { return !now.refusing && (p.wish.Force || len(m.Waiting) > 0 && len(delays(m)) == 0) }
+	near := func() bool {
+		return !now.refusing && now.unaware == 0 && (p.wish.Force || len(m.Waiting) > 0 && len(delays(m)) == 0)
+	}
 	if err = until(func() bool { return near() || finished() }); err != nil || finished() {
 		return now, err
 	}
@@ -228,6 +234,7 @@ func (o *outcome) add(s report.Summary) {
 	for _, n := range s.States {
 		o.Partitions += n
 	}
+	o.unaware += s.Refusing
 	o.writable += s.States[report.Promoted]
 	o.AbortedTransactions += s.AbortedTransactions
 	if s.LastKnownLag == nil {

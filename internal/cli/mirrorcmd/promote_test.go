@@ -64,6 +64,7 @@ func TestProducersMoveOnlyWhenThePromotionIsNear(t *testing.T) {
 	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Lasting: true}} })
 	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Kind: report.LostTransactions}} })
 	f(false, func(m *report.Mirror) { m.Loss, m.Waiting = report.Loss{}, nil })
+	f(false, func(m *report.Mirror) { m.Loss, m.Refusing = report.Loss{}, 1 })
 
 	// These nodes are of an earlier release.
 	f(true, func(*report.Mirror) {})

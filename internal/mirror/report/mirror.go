@@ -51,6 +51,8 @@ type Summary struct {
 	AbortedTransactions int   `json:"aborted_transactions,omitempty"`
 	// Late counts the offsets that the source has beyond the end of promoted partitions.
 	Late int64 `json:"late,omitempty"`
+	// Refusing counts the partitions with Partition.Refusing.
+	Refusing int `json:"refusing_partitions,omitempty"`
 }
 
 // Topic is the status of a topic that a mirror has created.

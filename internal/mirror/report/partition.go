@@ -24,6 +24,9 @@ type Partition struct {
 	Reason    string `json:"reason,omitempty"` // why it is stalled or halted
 	// Generation is the one that the partition's log has reached; see cluster.TopicMirror.
 	Generation int64 `json:"generation,omitempty"`
+	// Refusing says that the leader knows of no promotion, and gives producers an error that they do not retry.
+	// A status has it only once the topic's promotion has begun. An earlier release never sets it.
+	Refusing bool `json:"refusing,omitempty"`
 
 	Start int64 `json:"start"`
 	End   int64 `json:"end"` // the offset after the last one that was copied

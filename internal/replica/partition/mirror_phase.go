@@ -133,6 +133,15 @@ func (m Mirror) Refusal() error {
 	return s.named(m.phase(s).refusal())
 }
 
+// RefusesForGood reports whether the partition is Active and knows of no promotion, so producers do not retry.
+func (m Mirror) RefusesForGood() bool {
+	return m.Active() && !m.p.currentSettings().Mirror.promotes(m.p.mirror.Load())
+}
+
+func (s MirrorSettings) promotes(state *MirrorState) bool {
+	return s.Phase >= Promoting && s.Generation >= state.generation()
+}
+
 func (s MirrorSettings) named(err error) error {
 	if err == nil || s.Name == "" {
 		return err
@@ -157,7 +166,7 @@ func (m Mirror) admit(w *Write, s MirrorSettings) error {
 		return ErrSealing
 	case state.generation() > 0 && m.mayPass(w):
 		return nil
-	case w.Marker != nil || s.Phase >= Promoting && s.Generation >= state.generation():
+	case w.Marker != nil || s.promotes(state):
 		return ErrPromoting
 	}
 	return s.named(refusal)
