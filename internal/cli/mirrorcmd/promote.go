@@ -104,6 +104,8 @@ func (p *promotion) run(cmd *cobra.Command) error {
 	for _, f := range m.Findings {
 		if f.Code == report.GroupSettingsDiffer || f.Impact == report.ImpactListed {
 			output.Warnf(cmd.ErrOrStderr(), "group %q: %s", f.Subject, f.Message)
+		} else if f.Code == report.ACLLocal && f.Severity == report.Warning {
+			output.Warnf(cmd.ErrOrStderr(), "%s", textio.Printable(f.Message))
 		}
 	}
 	if p.wish.Force {

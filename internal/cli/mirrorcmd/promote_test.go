@@ -101,3 +101,14 @@ func TestPromotionNamesWhatItDoesNotWaitFor(t *testing.T) {
 		t.Errorf("got\n%s", warned)
 	}
 }
+
+func TestPromotionNamesLocalACLs(t *testing.T) {
+	before, after := statusWith(promoting, report.Partition{State: report.Copying}), statusWith(promoted, report.Partition{State: report.Promoted})
+	before.Findings = []report.Finding{
+		{Code: report.ACLLocal, Severity: report.Warning, Message: "User:revoked"},
+		{Code: report.ACLLocal, Severity: report.Note, Message: "User:admin"},
+	}
+	if _, warned := promoteOn(t, before, after); !strings.Contains(warned, "User:revoked") || strings.Contains(warned, "User:admin") {
+		t.Errorf("got\n%s", warned)
+	}
+}

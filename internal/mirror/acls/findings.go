@@ -60,7 +60,7 @@ func (p *plan) compare(others []auth.ACL, service func(auth.ACL) bool) {
 		}
 		topics := slices.Concat(covered(a, p.following), covered(a, p.promoting))
 		if i := slices.IndexFunc(topics, func(topic string) bool { return !p.source.includes(literal(a, topic)) }); i >= 0 {
-			f := warning("acl-local", a.Principal, "the local ACL (%s) applies to topic %s, and the source has none like it: if it was revoked there, delete it here", a, topics[i])
+			f := warning(report.ACLLocal, a.Principal, "the local ACL (%s) applies to topic %s, and the source has none like it: if it was revoked there, delete it here", a, topics[i])
 			if named[a.Principal] = true; service(a) {
 				f.Severity = report.Note
 			}

@@ -108,6 +108,9 @@ const (
 	ImpactListed  Impact = "listed"  // it holds nothing back
 )
 
+// ACLLocal is the code of a Finding that a promotion repeats before it begins.
+const ACLLocal = "acl-local"
+
 // ACLNotFollowed is the code of a Finding that a promotion repeats when it ends.
 const ACLNotFollowed = "acl-not-followed"
 
