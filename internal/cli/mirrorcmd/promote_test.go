@@ -64,6 +64,7 @@ func TestProducersMoveOnlyWhenThePromotionIsNear(t *testing.T) {
 	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Lasting: true}} })
 	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Kind: report.LostTransactions}} })
 	f(false, func(m *report.Mirror) { m.Loss, m.Waiting = report.Loss{}, nil })
+	f(false, func(m *report.Mirror) { m.Loss, m.Refusing = report.Loss{}, 1 })
 
 	// These nodes are of an earlier release.
 	f(true, func(*report.Mirror) {})
@@ -97,6 +98,17 @@ func TestPromotionNamesWhatItDoesNotWaitFor(t *testing.T) {
 	before, after := statusWith(promoting, report.Partition{State: report.Copying}), statusWith(promoted, report.Partition{State: report.Promoted})
 	before.Findings, after.Waiting = []report.Finding{{Code: report.ACLNotFollowed, Message: "a revocation"}, {Impact: report.ImpactListed, Message: "a setting"}}, nil
 	if _, warned := promoteOn(t, before, after); !strings.Contains(warned, "a revocation") || !strings.Contains(warned, "a setting") {
+		t.Errorf("got\n%s", warned)
+	}
+}
+
+func TestPromotionNamesLocalACLs(t *testing.T) {
+	before, after := statusWith(promoting, report.Partition{State: report.Copying}), statusWith(promoted, report.Partition{State: report.Promoted})
+	before.Findings = []report.Finding{
+		{Code: report.ACLLocal, Severity: report.Warning, Message: "User:revoked"},
+		{Code: report.ACLLocal, Severity: report.Note, Message: "User:admin"},
+	}
+	if _, warned := promoteOn(t, before, after); !strings.Contains(warned, "User:revoked") || strings.Contains(warned, "User:admin") {
 		t.Errorf("got\n%s", warned)
 	}
 }

@@ -51,6 +51,8 @@ type Summary struct {
 	AbortedTransactions int   `json:"aborted_transactions,omitempty"`
 	// Late counts the offsets that the source has beyond the end of promoted partitions.
 	Late int64 `json:"late,omitempty"`
+	// Refusing counts the partitions with Partition.Refusing.
+	Refusing int `json:"refusing_partitions,omitempty"`
 }
 
 // Topic is the status of a topic that a mirror has created.
@@ -105,6 +107,9 @@ const (
 	ImpactLater   Impact = "later"   // it does not concern the topics of the waiting promotion
 	ImpactListed  Impact = "listed"  // it holds nothing back
 )
+
+// ACLLocal is the code of a Finding that a promotion repeats before it begins.
+const ACLLocal = "acl-local"
 
 // ACLNotFollowed is the code of a Finding that a promotion repeats when it ends.
 const ACLNotFollowed = "acl-not-followed"
