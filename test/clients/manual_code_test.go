@@ -34,6 +34,9 @@ func TestManualConsumers(t *testing.T) {
 	c.newTopic("invoices", 1)
 	program := c.Spawn("consumers", append([]string{buildGo(t, source)}, c.Kafka...)...)
 	for _, orders := range []int{150, 300} {
+		if orders > 150 {
+			c.killLeader("orders")
+		}
 		c.produce("orders", 0, 150)
 		for _, group := range []string{"billing", "invoicing"} {
 			eventually(t, "the commit of "+group, func() error {
@@ -46,6 +49,5 @@ func TestManualConsumers(t *testing.T) {
 		}
 		check(t, equal("the invoices", len(c.contents("invoices", kgo.ReadCommitted())), orders),
 			equal("the handled orders", strings.Count(program.Output(), "handled"), orders))
-		c.killLeader("orders")
 	}
 }
