@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -33,17 +34,26 @@ type ReporterOptions struct {
 // Reporter tells peers and etcd about a node's replicas, and takes in what peers tell.
 type Reporter struct {
 	ReporterOptions
-	topics topicStatuses
+	topics    topicStatuses
+	restarted chan struct{} // a peer has restarted, maybe between two refreshes
 }
 
 // NewReporter handles the peers' messages. It is called before the host starts.
 func NewReporter(opts ReporterOptions) *Reporter {
-	rep := &Reporter{ReporterOptions: opts}
+	rep := &Reporter{ReporterOptions: opts, restarted: make(chan struct{}, 1)}
 	net := opts.Host.Net()
 	net.Handle(peers.KindHolds, rep.handleHolds)
 	net.Handle(peers.KindRecovered, rep.handleRecovered)
 	net.Handle(peers.KindHeld, opts.Replicas.handleHeld)
 	net.Handle(peers.KindDeletion, opts.Replicas.handleDeletion)
+	net.Watch(func(ev raftnet.PeerEvent) {
+		if ev.Restarted {
+			select {
+			case rep.restarted <- struct{}{}:
+			default:
+			}
+		}
+	})
 	return rep
 }
 
@@ -87,6 +97,8 @@ func (rep *Reporter) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-rep.Host.TargetReached():
+			rep.refreshInSync()
+		case <-rep.restarted:
 			rep.refreshInSync()
 		case <-refresh.C:
 			rep.refreshInSync()

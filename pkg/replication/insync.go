@@ -92,6 +92,7 @@ func (l *lag) untold(term, follower uint64, younger time.Duration, now time.Time
 // the leader's log held then, and still answer. Only the leader knows; others
 // return nil. A new leader has seen nothing of them yet: those that were in sync before,
 // as heirs says, stay so until they have had that long to show it. heirs may be nil.
+// Nothing from before the last restart of a voter's node counts.
 func (g *Group) InSync(lag time.Duration, heirs func(replica uint64) bool) []uint64 {
 	status := g.Status()
 	if !status.Leading {
@@ -109,12 +110,13 @@ func (g *Group) InSync(lag time.Duration, heirs func(replica uint64) bool) []uin
 		if !known || !g.host.net.Alive(node) {
 			continue
 		}
-		heir := heirs != nil && g.lag.untold(status.Term, id, lag, now) && heirs(id)
+		uptime := now.Sub(g.host.net.Restarted(node))
+		heir := heirs != nil && g.lag.untold(status.Term, id, min(lag, uptime), now) && heirs(id)
 		_, contact, answered := g.trans.Progress(id)
-		if (!answered || now.Sub(contact) > g.host.silent()) && !(heir && g.lag.untold(status.Term, id, firstWord, now)) {
+		if (!answered || now.Sub(contact) > min(g.host.silent(), uptime)) && !(heir && g.lag.untold(status.Term, id, firstWord, now)) {
 			continue
 		}
-		if behind, ok := g.lag.since(status.Term, id, now); heir || ok && behind <= lag {
+		if behind, ok := g.lag.since(status.Term, id, now); heir || ok && behind <= min(lag, uptime) {
 			in = append(in, id)
 		}
 	}

@@ -124,3 +124,35 @@ func TestHeirsAnswer(t *testing.T) {
 	all := func(uint64) bool { return true }
 	eventually(t, "two in sync", func() bool { return len(h.group[next].InSync(time.Minute, all)) == 2 })
 }
+
+// TestInSyncAfterRestart: what a follower had before its node restarted does not count, however recent it is.
+func TestInSyncAfterRestart(t *testing.T) {
+	all := func(uint64) bool { return true }
+	for name, meanwhile := range map[string]func(*hosts){
+		"idle":       func(*hosts) {},
+		"written":    func(h *hosts) { h.propose("b") },
+		"new leader": func(h *hosts) { must(h.t, h.group[1].Transfer(20)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			running(t, 3, func(t *testing.T, h *hosts) {
+				h.lead()
+				pass(time.Second)
+				h.stop(3)
+				meanwhile(h)
+				pass(2 * scanInterval)
+				h.start(3)
+				leader := h.leader()
+				eventually(t, "the node's return", func() bool { return h.up[leader].net.Alive(3) })
+				pass(2 * scanInterval)
+				equal(t, h.group[leader].InSync(time.Minute, all), "[10 20]")
+
+				h.net.slow(leader, 3, scanInterval)
+				h.open(3)
+				eventually(t, "three in sync", func() bool { return len(h.group[leader].InSync(time.Minute, all)) == 3 })
+				if match, _, _ := h.group[leader].trans.Progress(30); name != "idle" && match < 4 {
+					t.Errorf("in sync with only %d entries", match)
+				}
+			})
+		})
+	}
+}
