@@ -20,6 +20,12 @@
 // Enlisting is the exception: a deposed coordinator may approve of a transaction that has ended,
 // because the partition then has its marker and refuses the batch.
 //
+// # Lost transactions
+//
+// A recovery of a coordinator's log can lose a transaction that is open in a partition. The partition's
+// leader aborts it once it is older than any timeout, and every coordinator has confirmed its term and denied
+// knowing it. A number is stored before it is given out, and never reused, so that transaction cannot commit.
+//
 // # Switches
 //
 // [Manager.Seal] freezes the group offsets of sealed topics, and aborts the transactions that have records or

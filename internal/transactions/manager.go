@@ -3,6 +3,7 @@ package transactions
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -63,6 +64,9 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 
 // Run follows what this node leads until ctx ends, and returns when nothing runs any more.
 func (m *Manager) Run(ctx context.Context) {
+	var lost sync.WaitGroup
+	defer lost.Wait()
+	lost.Go(func() { m.watchLost(ctx) })
 	for ctx.Err() == nil {
 		changed := m.Changes.Wait()
 		t := m.Store.View().Topics.Get(StateTopic)
@@ -142,6 +146,10 @@ func (m *Manager) serve(ctx context.Context, q question) (a answer) {
 		var err error
 		a.Open, err = m.sealHere(ctx, *q.Seal)
 		a.fail(err)
+	case q.Search != nil:
+		if r := m.running.Of(q.Search.Partition); r != nil {
+			a = r.Coordinator.search(ctx, q.Search.For)
+		}
 	case q.Abort != nil:
 		for _, c := range m.running.All() {
 			c.abort(q.Abort)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// question is an enlistment, a marker with its partitions, or a part of a switch. Each can be repeated.
+// question is an enlistment, a marker with its partitions, a part of a switch, or a search. Each can be repeated.
 type question struct {
 	coordinator.Envelope
 	Enlist     *Enlistment       `json:"enlist,omitempty"`
@@ -21,6 +21,8 @@ type question struct {
 	Seal  *sealing                `json:"seal,omitempty"`
 	Abort []partition.Transaction `json:"abort,omitempty"`
 	Veto  *veto                   `json:"veto,omitempty"`
+
+	Search *search `json:"search,omitempty"` // needs featurelevel.Evidence
 }
 
 type answer struct {
@@ -30,7 +32,8 @@ type answer struct {
 	Message string `json:"message,omitempty"`
 	Marked  []int  `json:"marked,omitempty"` // ascending indexes into Partitions
 
-	Open []partition.Transaction `json:"open,omitempty"` // see sealing
+	Open []partition.Transaction `json:"open,omitempty"` // see sealing and search
+	Term uint64                  `json:"term,omitempty"` // of the coordinator that has searched
 }
 
 func (a *answer) fail(err error) {
