@@ -165,7 +165,7 @@ func (f *restoreFlags) refusals(r *restoreResult) (why []string) {
 		why = append(why, "etcd matches the nodes and nothing is frozen: there is nothing to restore; use --force to restore anyway")
 	}
 	if r.Foreign != "" && !f.force {
-		why = append(why, fmt.Sprintf("etcd holds another cluster (%s) under %s, whose keys would be overwritten: check --etcd-endpoints and --cluster, or use --force", r.Foreign, r.Prefix))
+		why = append(why, fmt.Sprintf("etcd holds another cluster (%s) under %s, whose keys would be overwritten: check --etcd-endpoints and --cluster, or stop that cluster's nodes and use --force", r.Foreign, r.Prefix))
 	}
 	if len(r.Missing) > 0 && !f.allowMissing {
 		why = append(why, fmt.Sprintf("the views of nodes %s are missing: start them, name their address with --http, give their data directory with --data-dir, or go without them with --allow-missing-nodes", output.Numbers(r.Missing)))

@@ -153,7 +153,8 @@ func (d *Guard) answersHTTP(other cluster.Node, patience time.Duration) bool {
 }
 
 // answersPeers asks at a node's peer address. It may lead to this process, which has
-// the incarnation of its former one.
+// the incarnation of its former one. A node of another cluster, which was created in an emptied
+// etcd, is no duplicate.
 func (d *Guard) answersPeers(other cluster.Node, patience time.Duration) bool {
 	ctx, cancel := dial.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
@@ -166,5 +167,5 @@ func (d *Guard) answersPeers(other cluster.Node, patience time.Duration) bool {
 		return false
 	}
 	found, life, err := raftnet.Ask(conn, d.Dir.ID)
-	return err == nil && found.Incarnation == other.Incarnation && (d.net == nil || life != d.net.Life())
+	return err == nil && found.ClusterID == d.Dir.ID.ClusterID && found.Incarnation == other.Incarnation && (d.net == nil || life != d.net.Life())
 }
