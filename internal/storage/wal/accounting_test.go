@@ -95,7 +95,9 @@ func audit(t *testing.T, l *Log) {
 	}
 	equal(t, []int64{cache, stats.LiveBytes}, []int64{0, 0})
 	equal(t, len(l.files) == 1 || live[stats.OldestFile] > 0, true)
-	equal(t, l.Position(), stats.CurrentFile<<32|uint64(l.files[len(l.files)-1].end))
+	if end := l.files[len(l.files)-1].end; end > dataOffset { // only a batch moves the position
+		equal(t, l.Position(), stats.CurrentFile<<32|uint64(end))
+	}
 	equal(t, l.bounds.oldest, stats.OldestFile)
 	equal(t, fileName(l.bounds.newest), names[slices.Index(names, boundsName)-1])
 	equal(t, stats.Full || l.next != nil && (l.reserve != nil) != l.reserveReleased, true)

@@ -159,7 +159,7 @@ func TestEntriesWithoutRecordsDoNotAge(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		a := newAged(t)
 		must(t, a.Group(1).StoreLogs([]*raft.Log{{Index: 1, Type: raft.LogConfiguration, Data: []byte("c")}, {Index: 2, Extensions: []byte("e")}}))
-		synctest.Wait()
+		a.run(time.Minute) // the log is sealed
 		a.wantIdle()
 		a.restart()
 		a.run(time.Hour)

@@ -21,6 +21,9 @@ type committer struct {
 	hurried bool   // the last batch that was chosen had only what can't wait
 	pass    uint64 // counts the walks through the queue (take.go)
 
+	idle    *time.Timer // fires sealAfter after the last batch
+	sealDue bool        // guarded by Log.mu
+
 	batch []*request
 	bytes int64 // of the batch's frames
 	count int   // of the batch's frames
@@ -39,11 +42,11 @@ type committer struct {
 func (c *committer) run() {
 	l := c.log
 	c.durable = link{seq: c.file.seq, end: c.file.end}
+	c.idle = time.AfterFunc(sealAfter, c.noteIdle)
+	defer c.idle.Stop()
 	for {
 		l.mu.Lock()
-		for !l.closed && !l.workLocked() {
-			l.work.Wait()
-		}
+		c.awaitWorkLocked()
 		if c.pace.worth(len(l.queue)) && l.queuedBytes < c.limit.bytes && !l.closed && l.fatal == nil {
 			l.mu.Unlock()
 			c.pace.wait()
@@ -233,6 +236,7 @@ func (c *committer) flush() error {
 		}
 		l.mu.Unlock()
 		c.durable = link{seq: f.seq, end: end}
+		c.idle.Reset(sealAfter)
 	}
 	answer(c.batch, err)
 	clear(c.batch)
@@ -350,8 +354,9 @@ func (l *Log) dropLocked(g *Group) {
 }
 
 // end closes the log in an orderly way with an empty batch, so that the batch
-// before it can't be taken for a torn one.
+// before it can't be taken for a torn one. Its fsync covers the seal too.
 func (c *committer) end() {
+	c.seal(farSeal)
 	if c.failed() || c.room() < 0 {
 		return
 	}

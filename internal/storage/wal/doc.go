@@ -12,6 +12,7 @@
 //	group.go    a group's entries (raft.LogStore)
 //	stable.go   a group's values and vote (raft.StableStore)
 //	commit.go   the committer: queue, batch, write, sync, complete
+//	seal.go     the proof that the last batch is not torn
 //	prepare.go  the preparer: the next file, the reserve, recycling
 //	forward.go  copying live frames out of the oldest file
 //	enospc.go  writes that wait for room

@@ -83,7 +83,7 @@ func TestInconsistentFiles(t *testing.T) {
 	f(2, cut(dataOffset), 2, dataOffset, 1, 4)
 	f(2, cut(end-1), 2, end-1, 1, 5)
 	f(2, flipped(linkOffset), 2, linkOffset, 1, 6)
-	f(last, flipped(linkOffset, second, end), last, linkOffset, 1, 5)
+	f(last, flipped(linkOffset, second, end), last, linkOffset, 2, 5)
 	f(last, flipped(linkOffset, dataOffset), last, linkOffset, 2, 5)
 	f(last, func(b []byte, l life) []byte { l.salt++; return linked(link{2, end})(b, l) }, last, linkOffset, 1, 6)
 	f(1, linked(link{7, end}), 1, linkOffset, 1, 6)

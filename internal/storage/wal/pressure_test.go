@@ -33,7 +33,7 @@ func TestAppendsSlowDownNearTheLimit(t *testing.T) {
 			return time.Since(began)
 		}
 		for files := uint64(1); files <= 14; files++ { // the next file and the reserve come on top
-			must(t, g.StoreLog(entry(files, 1, 20000)))
+			must(t, g.StoreLog(entry(files, 1, 19000)))
 			audit(t, l)
 			equal(t, calls.Swap(0) > 0, files >= 8)
 			want := map[uint64]time.Duration{12: maxSlowDown, 13: maxSlowDown, 14: time.Second}[files]

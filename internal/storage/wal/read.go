@@ -216,6 +216,9 @@ func (r *reader) batches(end int64) error {
 		if err != nil {
 			return err
 		}
+		if end > 0 && later > end {
+			later = 0 // a seal
+		}
 		if later == 0 && end == 0 {
 			if b.reason != endOfBatches {
 				r.report.Torn = fmt.Sprintf("%s, at byte %d", b.reason, b.off)
