@@ -119,7 +119,10 @@ func (c *Compactor) confirmation(ctx context.Context) []byte {
 			done = min(done, theirs)
 		}
 	}
-	if err != nil || done < wanted && c.waited.Add(1) < repeatConfirmationAfter {
+	if err != nil {
+		done = 0 // the other replicas still need the entry, to free their replaced segments
+	}
+	if done < wanted && c.waited.Add(1) < repeatConfirmationAfter {
 		return nil
 	}
 	c.waited.Store(0)

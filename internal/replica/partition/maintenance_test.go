@@ -130,13 +130,14 @@ func TestTombstonesWaitForEveryReplica(t *testing.T) {
 	r.prints(0, "[]", "[]")(valueOf(c.Compacted()), r.due(), round()) // it is not durable yet
 	persist(t, r.p)
 	r.prints("[compacted[1 10]]", 1)(round(), c.durable.Load())
-	delete(others, 2)
-	r.prints("[]")(round())
-	others[2] = 0
-	for range repeatConfirmationAfter - 1 {
-		r.prints("[]")(round())
+	for _, change := range []func(){func() { delete(others, 2) }, func() { others[2] = 0 }} { // down, and behind
+		change()
+		for range repeatConfirmationAfter - 1 {
+			r.prints("[]")(round())
+		}
+		r.prints("[compacted[0 10]]")(round())
 	}
-	r.prints("[compacted[0 10]]", "[]")(round(), round())
+	r.prints("[]")(round())
 	for range 2 { // a repeat does not extend the period
 		r.apply(command{kind: kindCompacted, arg: [2]int64{1, 10}}, nil)
 	}
