@@ -147,6 +147,7 @@ func (l *Log) lastHeader(x extent, pos, limit int64) int64 {
 // error the view is cut to the good batches before it, if any.
 func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, limit int64, short error) (need int64, err error) {
 	w := walker{seg: x.seg.name, pos: from.pos, end: x.end, last: x.last, next: from.offset, exact: true, epoch: minEpoch}
+	indexed := x.entriesAfter(from.pos)
 	var buf [record.BatchHeaderLen]byte
 	begin, end := int64(-1), from.pos
 	last := from.pos                     // where the batch before end begins
@@ -177,6 +178,9 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 		base := h.BaseOffset()
 		if err = w.check(h); err != nil {
 			end, next = last, lastNext // its length or its offset may be what is wrong
+			break
+		}
+		if indexed, err = x.checkOffset(indexed, pos, base); err != nil {
 			break
 		}
 		if base >= limit {
@@ -217,11 +221,27 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 // checkLength refuses a batch at [pos, end) that overlaps the next one in the index. A corrupt length
 // would otherwise make each reader load up to a whole segment before the CRC fails.
 func (x extent) checkLength(pos, end int64) error {
-	n := sort.Search(len(x.entries), func(i int) bool { return int64(x.entries[i].pos) > pos })
-	if n == len(x.entries) || end <= int64(x.entries[n].pos) {
+	later := x.entriesAfter(pos)
+	if len(later) == 0 || end <= int64(later[0].pos) {
 		return nil
 	}
-	return x.seg.damage(pos, fmt.Sprintf("batch of %d bytes, another begins after %d", end-pos, int64(x.entries[n].pos)-pos))
+	return x.seg.damage(pos, fmt.Sprintf("batch of %d bytes, another begins after %d", end-pos, int64(later[0].pos)-pos))
+}
+
+// checkOffset compares the batch at pos with the next index entry, if that is its own, and returns the
+// remaining entries. Nothing else shows that a base offset has moved within a gap.
+func (x extent) checkOffset(entries []indexEntry, pos, base int64) ([]indexEntry, error) {
+	if len(entries) == 0 || int64(entries[0].pos) != pos {
+		return entries, nil
+	}
+	if want := x.seg.base + int64(entries[0].rel); base != want {
+		return nil, x.seg.damage(pos, fmt.Sprintf("batch begins at offset %d, expected %d", base, want))
+	}
+	return entries[1:], nil
+}
+
+func (x extent) entriesAfter(pos int64) []indexEntry {
+	return x.entries[sort.Search(len(x.entries), func(i int) bool { return int64(x.entries[i].pos) > pos }):]
 }
 
 // scanAhead is how far a walk to a batch looks at least when it goes on.

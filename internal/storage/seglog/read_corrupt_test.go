@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // flipBits corrupts one byte of the log's first segment, and returns the intact file.
@@ -48,5 +49,21 @@ func TestCorruptBaseOffsetIsNotReturned(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// Next to a gap, the neighbours do not show that an offset is wrong.
+func TestCorruptBaseOffsetInAGapContradictsTheIndex(t *testing.T) {
+	for _, corrupt := range []byte{16, 21} {
+		r := newRig(t, 0)
+		for _, offset := range []int64{0, 10, 20, 30, 40} {
+			expect.NoError(t, r.Append(rigBytes(t, offset, offset+1), offset, 1))
+		}
+		r.restart()
+		expect.NoError(t, errOf(r.index(r.segs[0].extentLocked())))
+		r.edit(FileName(0, 0), setByte(207, corrupt))
+		wantDamage(t, errOf(r.Read(18, 1000, true, math.MaxInt64)))
+		d, err := r.Read(0, 1000, true, math.MaxInt64)
+		expect.That(len(flat(d)), err, r.corrupt.Load()).Is(t, 200, nil, 1)
 	}
 }
