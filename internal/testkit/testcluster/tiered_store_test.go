@@ -86,6 +86,38 @@ func TestTieringOutlivesEtcd(t *testing.T) {
 	s.read("t")
 }
 
+func TestObjectsAreDeletedAfterEtcdForgetsTiering(t *testing.T) {
+	t.Parallel()
+	s, old, topics := startTiered(t, 3), t.TempDir(), []string{"deleted", "disabled"}
+	for _, topic := range topics {
+		s.createTiered(topic, 1, "remote.storage.enable=false")
+	}
+	s.Etcd.Stop()
+	mustSucceed(t, os.CopyFS(old, os.DirFS(s.Etcd.Dir())))
+	s.Etcd.Restart(t)
+	keys, ids := s.metadata(t).store.Keys(), []string(nil)
+	for _, topic := range topics {
+		testwait.For(t, "tiering to be on", func() error { return s.alterSettings(topic, enableTiering) })
+		s.writeCold(topic, 1)
+		ids = append(ids, s.assignment(topic, 0).TopicID)
+	}
+	s.Etcd.Stop()
+	s.Etcd.Wipe(t)
+	mustSucceed(t, os.CopyFS(s.Etcd.Dir(), os.DirFS(old)))
+	s.Etcd.Restart(t)
+	s.restoreMetadata(keys)
+	testwait.For(t, "tiering to be off", func() error {
+		return s.alterSettings("disabled", "remote.storage.enable=false remote.log.delete.on.disable=true")
+	})
+	testwait.For(t, "the deletion", func() error {
+		_, err := s.admin.DeleteTopic(t.Context(), "deleted")
+		return err
+	})
+	for _, id := range ids {
+		s.awaitPurged(id)
+	}
+}
+
 // The survivor has missed uploads, whose objects are now the only copy of acknowledged records.
 func TestRecoveredShardKeepsAllObjects(t *testing.T) {
 	t.Parallel()
