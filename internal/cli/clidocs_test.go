@@ -117,7 +117,7 @@ func meaning(f *pflag.Flag) [4]string {
 	return [4]string{f.Name, f.Shorthand, f.Usage, f.DefValue}
 }
 
-// sharedFlags returns the most common meaning of each flag that at least three commands share.
+// sharedFlags returns the most common meaning of each flag that at least four commands share.
 func sharedFlags(commands []*cobra.Command) *pflag.FlagSet {
 	var all []*pflag.Flag
 	uses := map[[4]string]int{}
@@ -131,7 +131,7 @@ func sharedFlags(commands []*cobra.Command) *pflag.FlagSet {
 	slices.SortStableFunc(all, func(a, b *pflag.Flag) int { return uses[meaning(b)] - uses[meaning(a)] })
 	shared := pflag.NewFlagSet("", pflag.ContinueOnError)
 	for _, f := range all {
-		if uses[meaning(f)] >= 3 && shared.Lookup(f.Name) == nil {
+		if uses[meaning(f)] >= 4 && shared.Lookup(f.Name) == nil {
 			shared.AddFlag(f)
 		}
 	}
@@ -142,7 +142,11 @@ func sharedFlags(commands []*cobra.Command) *pflag.FlagSet {
 func unindented(example string) string {
 	var lines []string
 	for line := range strings.Lines(example) {
-		lines = append(lines, "$ "+strings.TrimSpace(line))
+		prompt := "$ "
+		if len(lines) > 0 && strings.HasSuffix(lines[len(lines)-1], `\`) {
+			prompt = "    "
+		}
+		lines = append(lines, prompt+strings.TrimSpace(line))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -6,7 +6,7 @@ const (
 	inertIndex  = "indexes are sized by the server"
 	inertLevel  = "the server compresses at each codec's default level"
 	inertFormat = "all batches have the format of Kafka 0.11 and later"
-	inertFiles  = "files go when a snapshot no longer needs them"
+	inertFiles  = "files are removed when a snapshot no longer needs them"
 )
 
 // refuseTrue refuses to switch on what does not exist here.
@@ -86,9 +86,9 @@ var topicTable = []Def{
 	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", valid: atLeast(-1),
 		Doc: "How old a segment is before it is copied to tiered storage; -1 follows local.retention.ms."},
 	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false",
-		Doc: "Whether nothing more is copied to tiered storage."},
+		Doc: "Whether uploads and evictions stop; local.retention.* must then follow retention.*."},
 	{Name: DeleteOnDisable, Type: Boolean, Default: "false",
-		Doc: "Whether what is in tiered storage goes when that is switched off."},
+		Doc: "Whether remote.storage.enable may be turned off, which deletes the remote records."},
 	{Name: RemoteStorage, Type: Boolean, Default: "false",
 		Doc: "Whether the topic has tiered storage."},
 	{Name: "retention.bytes", Type: Long, Default: "-1",
