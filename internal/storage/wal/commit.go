@@ -443,6 +443,7 @@ func (c *committer) advance(r *request) error {
 		}
 		f.salt = born.salt
 	}
+	c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
 	_, err := f.file.WriteAt(encodeLink(f.life, c.durable), linkOffset)
 	if err == nil {
 		err = f.file.Sync()
@@ -474,7 +475,6 @@ func (c *committer) advanceOversized(r *request) error {
 	defer want(0)
 	for c.room() < r.size {
 		want(roundToPage(r.size))
-		c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
 		if err := c.advance(r); err != nil {
 			return err
 		}

@@ -77,8 +77,7 @@ func (c *committer) purge() {
 	c.log.mu.Unlock()
 	c.forward = true
 	if rotate {
-		c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
-		_ = c.advance(&request{size: c.room() + 1})        // with a next file, any error is fatal and was reported
+		_ = c.advance(&request{size: c.room() + 1}) // with a next file, any error is fatal and was reported
 	}
 }
 

@@ -108,3 +108,26 @@ func TestSealCostsOneWriteWhenIdle(t *testing.T) {
 		equal(t, operations(time.Hour), 1)
 	})
 }
+
+// A seal begins the small file that a full disk has made of the reserve, and the next entry does not fit it.
+func TestFileThatASealBeganMayStayEmpty(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		m := newMem(t)
+		opts := small(m)
+		opts.SizeLimit = 1 << 30 // no file is released
+		l := open(t, opts)
+		synctest.Wait()
+		m.SetCapacity(m.Used())
+		g, whole := l.Group(1), int(l.opts.maxRequest()-frameHead)
+		must(t, g.StoreLog(entry(1, 1, whole)))
+		must(t, g.StoreLog(entry(2, 1, whole)))
+		l.SetTight(true)
+		l.ReleaseReserve()
+		time.Sleep(3 * sealAfter)
+		m.SetCapacity(0)
+		l.SetTight(false)
+		must(t, g.StoreLog(entry(3, 1, whole)))
+		must(t, l.Close())
+		wantRange(t, openAgain(t, l).Group(1), 1, 3)
+	})
+}
