@@ -62,12 +62,11 @@ func (m *Manager) abortLost(ctx context.Context) (aborted bool) {
 }
 
 // overdue returns each led partition's oldest open transaction, if that has outlasted the longest timeout.
-// Mirrored and restored transactions are another cluster's, and have no positive number.
 func (m *Manager) overdue() map[partition.Transaction][]txn.Partition {
 	found, before := make(map[partition.Transaction][]txn.Partition), m.Now().Add(-m.Config().MaxTimeout).UnixMilli()
 	for _, o := range m.Replicas.Partitions() {
-		if t, ok := o.Partition.OldestOpen(); ok && t.Number > 0 && t.Since < before {
-			found[t.Transaction] = append(found[t.Transaction], txn.Partition{Topic: o.Topic, TopicID: o.ID.TopicID, Index: o.ID.Index})
+		if t, ok := o.Partition.Overdue(before); ok {
+			found[t] = append(found[t], txn.Partition{Topic: o.Topic, TopicID: o.ID.TopicID, Index: o.ID.Index})
 		}
 	}
 	return found

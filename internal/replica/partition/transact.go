@@ -50,6 +50,13 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 	return oldest, ok && p.leading && !p.restoring && !p.mirror.Load().open()
 }
 
+// Overdue returns OldestOpen if it began before a time in Unix ms, and waits for a coordinator of this cluster.
+// A mirrored or restored transaction does not, nor does one that an adoption has reopened with its outcome.
+func (p *Partition) Overdue(before int64) (Transaction, bool) {
+	t, ok := p.OldestOpen()
+	return t.Transaction, ok && t.Number > 0 && t.Since > sinceCommitted && t.Since < before
+}
+
 // OpenByProducer returns the transactions that are open in what this replica has applied.
 func (p *Partition) OpenByProducer() map[int64]Transaction {
 	p.mu.Lock()
