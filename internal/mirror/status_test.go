@@ -196,3 +196,13 @@ func TestUnreadGroupsStayBehind(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestLeaderThatMissedASealIsNotPromoted(t *testing.T) {
+	v, topic := viewWith(1), localTopic(cluster.TopicPromoting, 1)
+	topic.Mirror.Generation = 1
+	v.Topics = cluster.TopicMapOf(map[string]cluster.Topic{"a": topic})
+	stale := report.Partition{Topic: "a", Leader: 1, State: report.Promoted, Refusing: true}
+	if got := mergeProgress(v, "m", []progress{{"L": {stale}}})["a"][0]; got.State != report.Starting || !got.Refusing {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 func TestOwnTransactionBecomesOverdue(t *testing.T) {
@@ -12,6 +13,8 @@ func TestOwnTransactionBecomesOverdue(t *testing.T) {
 	r.is(r.write(txn(7, 0, 1), "k", "v"), nil)
 	r.prints(txn(7, 0, 1), false)(r.p.Overdue(r.now))
 	r.prints(txn(7, 0, 1), true)(r.p.Overdue(r.now + 1))
+	r.p.setStatus(replication.Status{})
+	r.prints(txn(7, 0, 1), false)(r.p.Overdue(r.now + 1))
 }
 
 // No coordinator knows these transactions, so an overdue one would be aborted as lost.

@@ -131,3 +131,22 @@ func TestFileThatASealBeganMayStayEmpty(t *testing.T) {
 		wantRange(t, openAgain(t, l).Group(1), 1, 3)
 	})
 }
+
+func TestReadIgnoresTheSealOfAnEarlierFile(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		m := newMem(t)
+		l := open(t, small(m))
+		must(t, l.Group(1).StoreLog(entry(1, 1, 10000)))
+		time.Sleep(3 * sealAfter)
+		must(t, l.Group(1).StoreLog(entry(2, 1, 15000)))
+		must(t, l.Close())
+		flip(t, m, l.path(1), dataOffset)
+		found := 0
+		must(t, Read(m, l.opts.Dir, Visitor{
+			Frame:  func(Frame) error { return nil },
+			Damage: func(*DamageError) error { found++; return nil },
+			File:   func(FileReport) error { return nil },
+		}))
+		equal(t, found, 1)
+	})
+}
