@@ -48,7 +48,8 @@ func (o objects) completed(ctx context.Context, l *runList) (*runList, error) {
 			continue
 		}
 		c, err := o.describe(ctx, u)
-		own := c != nil && c.whole && l.floor < c.Next && c.Next <= l.next
+		// An interrupted deletion leaves an index without its data, which must still be deleted.
+		own := c != nil && (c.whole || h.Obsolete(c.Extent)) && l.floor < c.Next && c.Next <= l.next
 		if own && !h.Signed(c.Segment) {
 			own, err = j.acceptsUnsigned(ctx, c)
 		}

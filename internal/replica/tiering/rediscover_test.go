@@ -161,3 +161,17 @@ func TestUnsignedUploadsSurviveTheUpgrade(t *testing.T) {
 		prints(t, "[3 4 5]")(r.unreadable(s))
 	})
 }
+
+func TestHalfDeletedUploadIsFoundWithoutIndexes(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.produce(21, 150)
+		r.settle()
+		s := r.segments()
+		r.lose(s[3], s[4])
+		r.must(r.store.Store.Delete(t.Context(), rigPrefix+s[2].Log()))
+		r.restart()
+		r.deleteRecords(r.state().End())
+		r.settle()
+		r.checkObjects()
+	})
+}
