@@ -107,3 +107,20 @@ func TestTopicsThatAreNotCopied(t *testing.T) {
 		t.Errorf("got %v", late)
 	}
 }
+
+func TestFormerPrimaryKeepsItsDefaults(t *testing.T) {
+	const week = "retention.ms=604800000"
+	f := func(generation int64, local, copied, override, want string) {
+		t.Helper()
+		p := planner{view: &cluster.View{}, mirror: cluster.Mirror{Config: pairs(override)}}
+		topic := cluster.Topic{ID: "L", Config: pairs(local), Mirror: cluster.TopicMirror{Generation: generation}}
+		if got, _ := p.settings(topic, source.Topic{Config: pairs(copied)}); !maps.Equal(got, pairs(want)) {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	f(1, "", week+" segment.ms=5", "", "segment.ms=5")
+	f(1, week, week, "", week)
+	f(1, "retention.ms=1", week, "", week)
+	f(1, "", week, week, week)
+	f(0, "", week, "", week)
+}
