@@ -100,7 +100,7 @@ func (d *disaster) as(client string, args ...string) []string {
 
 // manual returns the arguments of the raftsman commands in a section of backup.md.
 func (d *disaster) manual(heading string) (commands [][]string) {
-	local := strings.NewReplacer("/var/backups/raftsman", d.file("backup"), "backup.key", d.file("backup.key"), "/var/lib/raftsman", d.data(1), "'", "", "\\\n", "")
+	local := strings.NewReplacer("/var/backups/encrypted", d.file("backup"), "backup.key", d.file("backup.key"), "/var/lib/raftsman", d.data(1), "'", "", "\\\n", "")
 	for _, line := range manualCommands(d.t, "backup.md", heading) {
 		if args := strings.Fields(local.Replace(line)); args[0] == "raftsman" {
 			commands = append(commands, args[1:])
