@@ -106,7 +106,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 		Whole: m.Whole(), LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Gaps: m.Gaps, GapsUnknown: m.GapsUnknown,
 	}
 	for _, t := range r.topics {
-		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions)}
+		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions), Kept: r.surviving[t.ID]}
 		for _, p := range t.Partitions {
 			one.Batches, one.Bytes = one.Batches+p.Batches, one.Bytes+p.Bytes
 		}
@@ -137,6 +137,8 @@ type RestoredTopic struct {
 	Partitions int    `json:"partitions"`
 	Batches    int64  `json:"batches"`
 	Bytes      int64  `json:"bytes"`
+	// Kept says that the cluster still has the original topic, which was left as it is.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // restorer restores one backup.

@@ -55,8 +55,13 @@ func TestRestoreOverDeleted(t *testing.T) {
 	}
 	notes := ""
 	restore := func(into string, named ...string) error {
-		_, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Topics: named, Rename: map[string]string{"orders": into},
+		done, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Topics: named, Rename: map[string]string{"orders": into},
 			Work: Work{Note: func(s string) { notes += s }}})
+		for _, topic := range done.Topics {
+			if topic.Kept != (topic.As == topic.Topic) {
+				t.Errorf("restored into %s: %+v", into, topic)
+			}
+		}
 		return err
 	}
 	if err := restore("orders"); err != nil || !strings.Contains(notes, "keep their newer records: orders;") {

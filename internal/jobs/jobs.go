@@ -49,7 +49,7 @@ var (
 var (
 	Blocked        = &Job{what: "the controller is holding back a change", remedy: "see the other findings; it continues when that cause ends", harmless: true}
 	EtcdLookup     = &Job{what: "etcd cannot be looked up in DNS, so the last known endpoints apply", remedy: "check the SRV records before etcd moves", harmless: true}
-	EtcdAddress    = &Job{what: "no etcd member can start, because its address is taken", remedy: "nothing, if nodes share a machine; otherwise free the address, or set --etcd-client-port and --etcd-peer-port", harmless: true}
+	EtcdAddress    = &Job{what: "no etcd member can start, because its address is taken", remedy: "nothing, if nodes share a machine; decommission a lost node that had the address; otherwise free the address, or set --etcd-client-port and --etcd-peer-port", harmless: true}
 	Discovery      = &Job{what: "nodes that use --discover get no response", remedy: "check the multicast route, or add nodes with --join", harmless: true, expiry: brief}
 	Traces         = &Job{what: "traces are dropped", remedy: "check the collector at --trace-endpoint", harmless: true, expiry: 5 * time.Minute}
 	Reload         = &Job{what: "changed settings are not in effect", remedy: "correct them and reload again, or restart the node", harmless: true}

@@ -98,6 +98,11 @@ docs/operations/backup.md`,
 					output.Cells(w, t.Topic, t.As, t.Partitions, t.Batches, health.Size(t.Bytes))
 				}
 				fmt.Fprintf(w, "\nrestored the offsets of %s\n", output.Plural(done.Groups, "group", "groups"))
+				for _, t := range done.Topics {
+					if t.Kept {
+						fmt.Fprintf(w, "topic %s still existed, and was not rolled back\n", t.As)
+					}
+				}
 				if done.NotAtomic != "" {
 					fmt.Fprintf(w, "transactions may be restored in part: %s\n", done.NotAtomic)
 				}

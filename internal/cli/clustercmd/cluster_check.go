@@ -136,7 +136,7 @@ func checkMember(cmd *cobra.Command, addr, clusterID string, nodes []health.Node
 		return err
 	}
 	if status != http.StatusOK {
-		return fmt.Errorf("the node is not ready: %s", output.FirstLine(body))
+		return fmt.Errorf("the node is not ready: %s", strings.TrimPrefix(output.FirstLine(body), "not ready: "))
 	}
 	var info ClusterInfo
 	if err := to.GetJSON(cmd, "/cluster.json", &info); err != nil {

@@ -43,7 +43,7 @@ func newClientSettings() *cobra.Command {
 		Use: "client-settings --dir DIR", Short: "Write the profile's settings for other clients", Args: cmdutil.NoArgs,
 		Long: `Writes profile.yaml and the settings of librdkafka, Java and etcdctl, with the credentials of the
 profile in use and the addresses of up to five nodes. Run it after you have moved a directory of
-client settings, or added nodes.`,
+client settings, or added nodes. It refers to the profile's certificates, and does not copy them.`,
 		Example: "  raftsman --profile-file ~/admin/profile.yaml security client-settings --dir ~/admin",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := cmdutil.Profile(cmd.Context())

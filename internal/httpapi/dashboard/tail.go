@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -84,6 +85,9 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	}
 	ends, err := list(ctx, topic)
 	if err != nil && len(ends) == 0 {
+		if !slices.ContainsFunc(details.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader >= 0 }) {
+			return nil, fmt.Errorf("no partition of topic %q has a leader", topic)
+		}
 		return nil, fmt.Errorf("get the end of topic %q: %w", topic, err)
 	}
 	starts, _ := adm.ListStartOffsets(ctx, topic)

@@ -11,7 +11,7 @@ import (
 
 // Errors of mirrored partitions.
 var (
-	ErrMirrored  = errors.New("the topic is mirrored from another cluster, and is read-only until raftsman mirror promote")
+	ErrMirrored  = errors.New("the topic is mirrored from another cluster, and is read-only: write to that cluster until raftsman mirror promote or switch has made this one the primary")
 	ErrPromoting = errors.New("the mirrored topic is being promoted; try again")
 	ErrSealed    = errors.New("the topic is sealed for a switch to another cluster: restart the client there once raftsman mirror switch has finished")
 	ErrSealing   = errors.New("the topic is being sealed for a switch to another cluster; try again")

@@ -1,0 +1,17 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+)
+
+func TestCompactedTopicAsksForAKey(t *testing.T) {
+	clitest.ClearEnv(t)
+	t.Setenv("RAFTSMAN_BROKERS", testcluster.Start(t, 1, nil).Brokers()[0])
+	expectLine(t, 0, "", "topic create prices --config cleanup.policy=compact")
+	expectLine(t, exitcode.Refused, "7\n", "produce prices", "has no key")
+	expectLine(t, 0, "7\n", "produce prices --key apples", "1 record")
+}
