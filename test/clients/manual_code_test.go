@@ -41,6 +41,10 @@ func TestManualConsumers(t *testing.T) {
 		for _, group := range []string{"billing", "invoicing"} {
 			eventually(t, "the commit of "+group, func() error {
 				offsets, err := c.adm.FetchOffsets(t.Context(), group)
+				if err != nil { // for this request, franz-go never forgets a dead coordinator
+					c.cl.Close()
+					c.openClients()
+				}
 				if at := offsets["orders"][0].At; at != int64(orders) {
 					return fmt.Errorf("offset %d (%v), output: %.500s", at, err, program.Output())
 				}

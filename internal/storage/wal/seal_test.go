@@ -96,6 +96,8 @@ func TestSealCostsOneWriteWhenIdle(t *testing.T) {
 		operations := func(pause time.Duration) int {
 			time.Sleep(pause)
 			synctest.Wait()
+			fsys.tr.mu.Lock()
+			defer fsys.tr.mu.Unlock()
 			n := len(fsys.tr.ops)
 			fsys.tr.ops = nil
 			return n
