@@ -79,11 +79,19 @@ func TestEmptyReplicaIsNoVoter(t *testing.T) {
 	for i := range caughtUp / 2 { // more than goes as entries
 		h.propose(fmt.Sprint(i, strings.Repeat("x", 64<<10)))
 	}
+	// The leader keeps its log for a voter that lags, and would send the new replica entries.
+	eventually(t, "all voters to have the log", func() bool {
+		g := h.group[h.leader()]
+		return !slices.ContainsFunc([]uint64{10, 20, 30}, func(id uint64) bool {
+			match, _, _ := g.trans.Progress(id)
+			return id != g.replica && match < g.raft.LastIndex()
+		})
+	})
 	open(4, nil)
 	for _, g := range h.group {
 		g.SetTarget(Target{Epoch: 1, Generation: 2, Replicas: []uint64{10, 20, 40}})
 	}
-	<-waits // the segments are on their way
+	eventually(t, "the segments to be on their way", func() bool { return len(waits) > 0 })
 	leader := h.group[h.leader()]
 	for begin := leader.raft.LastIndex(); leader.raft.LastIndex() < begin+10; h.propose("more") {
 		if leader.isCaughtUp(40) {

@@ -28,7 +28,7 @@ func TestNewClusterInEmptiedEtcd(t *testing.T) {
 
 	other.Stop(1)
 	o.run(1, "cluster restore-metadata --cluster test --yes", 3, "holds another cluster")
-	o.run(1, "cluster restore-metadata --cluster test --yes --force", 0)
+	o.run(1, "cluster restore-metadata --cluster test --yes --force --http "+o.Member(2).Node.HTTPAddr(), 0)
 	o.awaitRegistered()
 	o.awaitChanges("after")
 	checkNumbers(t, consume(t, o.Cluster, "numbers", 20), 20)
