@@ -17,8 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// runEtcd starts etcd. Until stop it restarts it whenever the trusted CAs have changed, which etcd
-// reads only at its start.
+// runEtcd starts etcd, and supervises it until stop if it uses TLS.
 func (c *Cluster) runEtcd(ctx context.Context, tls *etcdmember.TLS) (stop func(), err error) {
 	etcd, err := c.startEtcd(ctx, tls)
 	if err != nil {
@@ -27,25 +26,36 @@ func (c *Cluster) runEtcd(ctx context.Context, tls *etcdmember.TLS) (stop func()
 	if tls == nil {
 		return etcd.Close, nil
 	}
+	return c.superviseEtcd(ctx, etcd, tls), nil
+}
+
+// superviseEtcd restarts etcd when the trusted CAs have changed, which it reads only at its start,
+// and when its listener has failed.
+func (c *Cluster) superviseEtcd(ctx context.Context, etcd *embed.Etcd, tls *etcdmember.TLS) (stop func()) {
 	trusted, _ := os.ReadFile(tls.CA) // etcd has just read it
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for pace.Sleep(ctx, 200*time.Millisecond) == nil {
 			now, err := os.ReadFile(tls.CA)
-			if err != nil || bytes.Equal(now, trusted) {
-				continue
+			select {
+			case err := <-etcd.Err():
+				c.log.Warn("restarting etcd, because its listener failed", "err", err)
+			default:
+				if err != nil || bytes.Equal(now, trusted) {
+					continue
+				}
 			}
 			trusted = now
 			etcd.Close()
 			if etcd, err = c.startEtcd(ctx, tls); err != nil {
-				c.log.Error("etcd did not restart with the new CAs", "do", "restart the cluster", "err", err)
+				c.log.Error("etcd did not restart", "do", "restart the cluster", "err", err)
 				return
 			}
 		}
 		etcd.Close()
 	})
-	return func() { cancel(); watcher.Wait() }, nil
+	return func() { cancel(); watcher.Wait() }
 }
 
 func (c *Cluster) startEtcd(ctx context.Context, tls *etcdmember.TLS) (*embed.Etcd, error) {

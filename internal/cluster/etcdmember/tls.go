@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"time"
 
@@ -56,6 +57,7 @@ func (t *TLS) Apply(cfg *embed.Config) {
 	cfg.ClientTLSInfo = transport.TLSInfo{
 		CertFile: t.KeyPair, KeyFile: t.KeyPair, TrustedCAFile: t.CA, ClientCertAuth: true, AllowedHostnames: []string{t.Name}, MinVersion: tls.VersionTLS12,
 	}
+	readKeyWithCertificate(&cfg.ClientTLSInfo)
 	// Peers know each other by Name, so that a node can change its address.
 	cfg.PeerTLSInfo = cfg.ClientTLSInfo
 	cfg.PeerTLSInfo.ServerName, cfg.PeerTLSInfo.SkipClientSANVerify = t.Name, true
@@ -66,6 +68,16 @@ func (t *TLS) Apply(cfg *embed.Config) {
 	if client := cfg.ListenClientUrls[0]; client.Scheme == "http" {
 		client.Scheme = "https"
 		cfg.ListenClientUrls = append(cfg.ListenClientUrls, client)
+	}
+}
+
+// readKeyWithCertificate makes etcd take the certificate and the key from one read of their file.
+// By default it reads the file for each, so a renewal in between fails a handshake, the listener or
+// the start. etcd does not export the hook; a version without it keeps the default.
+func readKeyWithCertificate(info *transport.TLSInfo) {
+	parse := reflect.ValueOf(func(both, _ []byte) (tls.Certificate, error) { return tls.X509KeyPair(both, both) })
+	if hook := reflect.ValueOf(info).Elem().FieldByName("parseFunc"); hook.IsValid() && hook.Type() == parse.Type() {
+		reflect.NewAt(hook.Type(), hook.Addr().UnsafePointer()).Elem().Set(parse)
 	}
 }
 
