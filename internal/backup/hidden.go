@@ -14,7 +14,11 @@ import (
 func (c *creator) checkHidden(ctx context.Context) error {
 	probe := "raftsman-backup-probe-" + rand.Text() // only an ACL on every name covers it
 	var hidden string
-	if _, err := c.src.leaderships(ctx, probe); errors.Is(err, kerr.TopicAuthorizationFailed) {
+	err := retry(ctx, func() error {
+		_, err := c.src.leaderships(ctx, probe)
+		return err
+	})
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		hidden = "topics"
 	} else if err != nil {
 		return fmt.Errorf("list topics: %w", err)
