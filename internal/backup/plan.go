@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -194,7 +195,7 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 	return topics, nil
 }
 
-// configure fills in the configurations of topics.
+// configure fills in the configurations and the replication factors of topics.
 func (c *creator) configure(ctx context.Context, topics []Topic) error {
 	if len(topics) == 0 {
 		return nil
@@ -207,6 +208,10 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 	if err != nil {
 		return fmt.Errorf("get the topics' configurations: %w", err)
 	}
+	factors, err := clientutil.Factors(ctx, c.src.client, names...)
+	if err != nil {
+		return fmt.Errorf("get the topics' replication factors: %w", err)
+	}
 	for i, t := range topics {
 		rc, err := configs.On(t.Name, nil)
 		if err == nil {
@@ -216,6 +221,7 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 			return fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
+		topics[i].ReplicationFactor = cmp.Or(int16(factors[t.Name]), t.ReplicationFactor)
 	}
 	return nil
 }

@@ -129,6 +129,13 @@ func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name st
 		return nil, err
 	}
 	d := &topicDescription{topicInfo: Summary(t), Details: []partitionInfo{}}
+	if d.ReplicationFactor == 0 { // a partition is not placed
+		factors, err := clientutil.Factors(ctx, client, name)
+		if err != nil {
+			return nil, fmt.Errorf("get the replication factor of topic %q: %w", name, err)
+		}
+		d.ReplicationFactor = factors[name]
+	}
 	d.Settings, err = topicSettings(ctx, adm, name)
 	if d.SettingsDenied = errors.Is(err, kerr.TopicAuthorizationFailed); d.SettingsDenied {
 		d.Settings = []topicSetting{}

@@ -1,6 +1,7 @@
 package clientutil
 
 import (
+	"context"
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,4 +31,26 @@ func FactorOf(topic *kmsg.DescribeConfigsResponseResource) (int, bool) {
 		return int(binary.BigEndian.Uint16(value)), true
 	}
 	return 0, false
+}
+
+// Factors returns the replication factors of topics. It leaves out those that the server does not report.
+func Factors(ctx context.Context, client kmsg.Requestor, topics ...string) (map[string]int, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	AskForFactor(req)
+	for _, name := range topics { // one setting, because none would mean all
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"cleanup.policy"},
+		})
+	}
+	resp, err := client.Request(ctx, struct{ kmsg.Request }{req}) // franz-go drops the tags of a type that it knows
+	if err != nil {
+		return nil, err
+	}
+	factors := make(map[string]int)
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if factor, _ := FactorOf(&r); factor > 0 {
+			factors[r.ResourceName] = factor
+		}
+	}
+	return factors, nil
 }
