@@ -128,7 +128,6 @@ func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]
 	maps.Copy(next, local.Config)
 	maps.DeleteFunc(next, func(name, _ string) bool { return config.Mirrored(name) })
 	maps.Copy(next, t.Config)
-	maps.DeleteFunc(next, func(name, value string) bool { return p.keepsDefault(local, name, value) })
 	maps.Copy(next, p.mirror.Config)
 	warn := func(code, format string, args ...any) {
 		found = append(found, finding(report.Warning, code, t.Name, format, args...))
@@ -138,8 +137,7 @@ func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]
 		next[config.RemoteStorage] = "true"
 		warn("stays-tiered", "disabling tiering deletes the records that are only in tiered storage: confirm that with %s=true", config.DeleteOnDisable)
 	}
-	cleanup, _ := p.brokers.Topic(next, "cleanup.policy")
-	switch policy := config.Items(cleanup.Value); {
+	switch policy := config.Items(next["cleanup.policy"]); {
 	case !config.Tiered(next):
 		if config.Tiered(t.Skipped) {
 			warn("source-tiered", "the topic is tiered at the source but not here, so all its records need local disk: set %s=true for the mirror or the topic", config.RemoteStorage)
@@ -163,13 +161,6 @@ func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]
 		}
 	}
 	return next, found
-}
-
-// keepsDefault reports whether a former primary's topic already inherits a value. Storing it would
-// detach the topic from its cluster's defaults with each switch.
-func (p planner) keepsDefault(local cluster.Topic, name, value string) bool {
-	entry, known := p.brokers.Topic(local.Config, name)
-	return local.Mirror.Generation > 0 && known && entry.Source != config.DynamicTopic && entry.Value == value
 }
 
 // fitLocalRetention limits the mirror's local retention, which is the same for all topics, to a topic's total retention.

@@ -108,19 +108,12 @@ func TestTopicsThatAreNotCopied(t *testing.T) {
 	}
 }
 
-func TestFormerPrimaryKeepsItsDefaults(t *testing.T) {
-	const week = "retention.ms=604800000"
-	f := func(generation int64, local, copied, override, want string) {
-		t.Helper()
-		p := planner{view: &cluster.View{}, mirror: cluster.Mirror{Config: pairs(override)}}
-		topic := cluster.Topic{ID: "L", Config: pairs(local), Mirror: cluster.TopicMirror{Generation: generation}}
-		if got, _ := p.settings(topic, source.Topic{Config: pairs(copied)}); !maps.Equal(got, pairs(want)) {
-			t.Errorf("got %v, want %s", got, want)
-		}
+// A standby that inherited a value would follow its own cluster's default, and could compact or
+// expire records that the primary keeps.
+func TestStandbyStoresValuesThatEqualItsDefaults(t *testing.T) {
+	copied := pairs("cleanup.policy=delete retention.ms=604800000")
+	formerPrimary := cluster.Topic{ID: "L", Mirror: cluster.TopicMirror{Generation: 1}}
+	if got, _ := (planner{view: &cluster.View{}}).settings(formerPrimary, source.Topic{Config: copied}); !maps.Equal(got, copied) {
+		t.Errorf("got %v, want %v", got, copied)
 	}
-	f(1, "", week+" segment.ms=5", "", "segment.ms=5")
-	f(1, week, week, "", week)
-	f(1, "retention.ms=1", week, "", week)
-	f(1, "", week, week, week)
-	f(0, "", week, "", week)
 }
