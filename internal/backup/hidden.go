@@ -14,16 +14,13 @@ import (
 func (c *creator) checkHidden(ctx context.Context) error {
 	probe := "raftsman-backup-probe-" + rand.Text() // only an ACL on every name covers it
 	var hidden string
-	err := retry(ctx, func() error {
-		_, err := c.src.leaderships(ctx, probe)
-		return err
-	})
-	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+	switch err := retry(ctx, func() error { return c.describeProbe(ctx, probe) }); {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		hidden = "topics"
-	} else if err != nil {
-		return fmt.Errorf("list topics: %w", err)
-	} else if !c.opts.NoGroups && c.src.hidesGroup(ctx, probe) {
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		hidden = "groups"
+	case err != nil:
+		return fmt.Errorf("list topics: %w", err)
 	}
 	switch {
 	case hidden == "":
@@ -35,6 +32,14 @@ func (c *creator) checkHidden(ctx context.Context) error {
 	return nil
 }
 
-func (s *source) hidesGroup(ctx context.Context, group string) bool {
-	return errors.Is(s.adm.FindGroupCoordinators(ctx, group).Error(), kerr.GroupAuthorizationFailed)
+// describeProbe asks for a topic and a group of one name. It fails if that is denied, or gets no response.
+func (c *creator) describeProbe(ctx context.Context, name string) error {
+	if _, err := c.src.leaderships(ctx, name); err != nil || c.opts.NoGroups {
+		return err
+	}
+	err := c.src.adm.FindGroupCoordinators(ctx, name).Error()
+	if errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return nil // a node checks ACLs before it looks for the coordinator
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -221,7 +220,10 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 			return fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
-		topics[i].ReplicationFactor = cmp.Or(int16(factors[t.Name]), t.ReplicationFactor)
+		// A move adds replicas. A factor that the cluster cannot place would stop a restore.
+		if factor, known := factors[t.Name]; known {
+			topics[i].ReplicationFactor = min(int16(factor), t.ReplicationFactor)
+		}
 	}
 	return nil
 }

@@ -107,7 +107,10 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	}
 	for _, t := range r.topics {
 		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions), Kept: r.surviving[t.ID]}
-		for _, p := range t.Partitions {
+		for i, p := range t.Partitions {
+			if _, filled := r.next(t, int32(i)); filled && p.Batches > 0 { // a recovery had emptied it
+				one.Kept = false
+			}
 			one.Batches, one.Bytes = one.Batches+p.Batches, one.Bytes+p.Bytes
 		}
 		done.Topics = append(done.Topics, one)

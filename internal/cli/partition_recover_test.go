@@ -34,6 +34,10 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 		}
 		return lost >= 0
 	})
+	t.Setenv("RAFTSMAN_BROKERS", c.Brokers()[0])
+	backup := t.TempDir()
+	expectLine(t, 0, "a\n", fmt.Sprint("produce orders --partition ", lost))
+	expectLine(t, 0, "", "backup create --no-groups "+backup)
 	c.Stop(2)
 	recover := func(flags string) (string, int) {
 		out, errs, code := typed(t.Context(), fmt.Sprintf("partition recover orders %d --http %s %s", lost, c.Member(1).Node.HTTPAddr(), flags))
@@ -53,4 +57,8 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 		said, code := recover("--destroyed 2 --survivor 0 --yes-i-know-data-may-be-lost")
 		return code == 0 && strings.Contains(said, "was recovered: node 1 leads")
 	})
+	out, errs, code := typed(t.Context(), "backup restore "+backup+" --http "+c.Member(1).Node.HTTPAddr())
+	if code != 0 || strings.Contains(out, "not rolled back") {
+		t.Errorf("a restore into the emptied partition: exit %d\n%s%s", code, out, errs)
+	}
 }

@@ -129,17 +129,12 @@ func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name st
 		return nil, err
 	}
 	d := &topicDescription{topicInfo: Summary(t), Details: []partitionInfo{}}
-	if d.ReplicationFactor == 0 { // a partition is not placed
-		factors, err := clientutil.Factors(ctx, client, name)
-		if err != nil {
-			return nil, fmt.Errorf("get the replication factor of topic %q: %w", name, err)
-		}
-		d.ReplicationFactor = factors[name]
-	}
 	d.Settings, err = topicSettings(ctx, adm, name)
 	if d.SettingsDenied = errors.Is(err, kerr.TopicAuthorizationFailed); d.SettingsDenied {
 		d.Settings = []topicSetting{}
 	} else if err != nil {
+		return nil, err
+	} else if err := d.correctFactor(ctx, client); err != nil {
 		return nil, err
 	}
 	for _, s := range d.Settings {
@@ -166,6 +161,18 @@ func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name st
 		})
 	}
 	return d, nil
+}
+
+// correctFactor replaces the number of replicas, which is zero before placement and too high during a move.
+func (d *topicDescription) correctFactor(ctx context.Context, client *kgo.Client) error {
+	factors, err := clientutil.Factors(ctx, client, d.Name)
+	if err != nil {
+		return fmt.Errorf("get the replication factor of topic %q: %w", d.Name, err)
+	}
+	if factor, known := factors[d.Name]; known && (d.ReplicationFactor == 0 || d.ReplicationFactor > factor) {
+		d.ReplicationFactor = factor
+	}
+	return nil
 }
 
 // topicSettings returns what is not at its default, by name.
