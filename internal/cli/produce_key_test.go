@@ -13,5 +13,6 @@ func TestCompactedTopicAsksForAKey(t *testing.T) {
 	t.Setenv("RAFTSMAN_BROKERS", testcluster.Start(t, 1, nil).Brokers()[0])
 	expectLine(t, 0, "", "topic create prices --config cleanup.policy=compact")
 	expectLine(t, exitcode.Refused, "7\n", "produce prices", "has no key")
+	expectLine(t, exitcode.Refused, `{"key":"a","value":"1"}`+"\n"+`{"value":"2"}`+"\n", "produce prices --format json", "has no key")
 	expectLine(t, 0, "7\n", "produce prices --key apples", "1 record")
 }

@@ -174,8 +174,8 @@ func (s *sender) done(r *kgo.Record, f failedRecord) {
 		f.err = kgo.ErrRecordTimeout
 	case errors.Is(f.err, kerr.PolicyViolation):
 		s.refused = r
-	case errors.Is(f.err, kerr.InvalidRecord) && r.Key == nil:
-		f.err = clientutil.Explain(f.err, "the record has no key, which a compacted topic requires: give --key or --key-separator")
+	case errors.Is(f.err, kerr.InvalidRecord):
+		f.err = clientutil.Explain(f.err, "a compacted topic refuses a batch in which a record has no key: give each one a key, for lines with --key or --key-separator")
 	case errors.Is(f.err, kerr.MessageTooLarge):
 		f.err = clientutil.Explain(f.err, "its batch exceeds the topic's max.message.bytes: raise that, or give a smaller --max-message-bytes")
 	}

@@ -58,7 +58,7 @@ func objection(a, first Answer, before []Answer) string {
 	case first.hasItsName() && a.Name != "" && !a.hasItsName(): // stale DNS can lead to a new node
 		return a.Name + " answers in its place: check DNS, and use the same names in --seeds and --peer-advertise"
 	case first.Process != "" && a.First != first.Process:
-		return "it does not see " + first.Addr + " as its first seed: give all nodes the same --seeds, in the same order"
+		return "it does not see " + first.Addr + " as its first seed yet: if this lasts, give all nodes the same --seeds, in the same order"
 	}
 	return ""
 }
