@@ -55,7 +55,7 @@ func (c *Capacity) Take(partitions, factor int) error {
 			fits, all = fits+min(free, partitions), all+free
 		}
 		if need > min(fits, all) {
-			return fmt.Errorf("%w: %d partitions need %d replicas%s, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory",
+			return fmt.Errorf("%w: %d partitions need %d replicas%s, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory, or start nodes that are down",
 				ErrInvalidPartitions, partitions, need, []string{"", " on nodes that are down"}[i], max(min(fits, all), 0), c.limit)
 		}
 		pending[i], factor = pending[i]+need, factor-copies

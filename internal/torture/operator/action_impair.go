@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -110,10 +111,16 @@ func patiently(ctx context.Context, use func(context.Context) error) error {
 func (o *operator) useNewTopic(ctx context.Context) error {
 	t := o.newTopic(o.TopicPrefix + "-new")
 	t.partitions, t.deleting = 2, true
+	// Without the victim, a small node may have to take a replica. If it is full, the refusal is right.
+	needsSmall, full := len(o.large()) <= 3 && len(o.large()) < len(o.Nodes()), false
 	err := o.await(ctx, func(ctx context.Context) error {
-		return o.command(ctx, "topic create %s -p 2 -r 3 --if-not-exists", t.name)
+		err := o.command(ctx, "topic create %s -p 2 -r 3 --if-not-exists", t.name)
+		if full = needsSmall && err != nil && strings.Contains(err.Error(), "--max-replicas"); full {
+			return nil
+		}
+		return err
 	})
-	if err != nil {
+	if err != nil || full {
 		return err
 	}
 	return o.writeAndRead(ctx, t, t.partitions)
