@@ -92,7 +92,7 @@ func TestCoordinatorSealNeedsNoMetadata(t *testing.T) {
 	unseal()
 	etcd.Turn(testcluster.Open, testcluster.Open, 0)
 	s.commitsAt(3, name, "a", nil)
-	reader := s.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{coordinator.OffsetsTopic: {group.Coordinates(name, 8): kgo.NewOffset()}}))
+	reader := s.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{coordinator.OffsetsTopic: {group.Coordinates(name, 8): kgo.NewOffset().AtStart()}}))
 	testwait.True(t, "the seal's tombstone", func() (found bool) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
