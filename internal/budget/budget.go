@@ -38,6 +38,7 @@ type Budget struct {
 	name, flag string
 	size       int64
 	log        *slog.Logger
+	board      *jobs.Board
 	pool       []*Budget // see Pool
 	poolSize   int64
 
@@ -49,8 +50,8 @@ type Budget struct {
 }
 
 // New returns a budget of size bytes. flag is the one that raises it.
-func New(name, flag string, size int64, log *slog.Logger) *Budget {
-	b := &Budget{name: name, flag: flag, size: min(size, 1<<60), log: log}
+func New(name, flag string, size int64, log *slog.Logger, board *jobs.Board) *Budget {
+	b := &Budget{name: name, flag: flag, size: min(size, 1<<60), log: log, board: board}
 	b.poolSize = b.size
 	b.limit.Store(b.size)
 	return b
@@ -146,6 +147,6 @@ func (b *Budget) Admit(n int64, p Priority) error {
 	}
 	err := fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
 		ErrExceeded, used, limit, b.name, n, b.flag)
-	jobs.Budget.Note(b.log, b, err)
+	jobs.Budget.Note(b.board, b, err)
 	return err
 }

@@ -9,7 +9,7 @@ import (
 
 func TestAdmit(t *testing.T) {
 	var log strings.Builder
-	b := New("things", "--max-things", 800, slog.New(slog.NewTextHandler(&log, nil)))
+	b := New("things", "--max-things", 800, slog.New(slog.NewTextHandler(&log, nil)), nil)
 	room := func(want ...int64) {
 		t.Helper()
 		for p, n := range want {
@@ -36,7 +36,7 @@ func TestAdmit(t *testing.T) {
 
 func TestPool(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	a, b, c := New("a", "", 800, log), New("b", "", 400, log), New("c", "", 400, log)
+	a, b, c := New("a", "", 800, log, nil), New("b", "", 400, log, nil), New("c", "", 400, log, nil)
 	Pool(a, b, c)
 	a.Add(800)
 	b.Add(200)

@@ -32,7 +32,7 @@ func TestBudgetRefusesOnlyNewKeys(t *testing.T) {
 	_, errs, _ := unlimited.CreateTopics(ctx, stored)
 	must(errors.Join(errs...))
 
-	b := budget.New("metadata", "--flag", 10_000, slog.New(slog.DiscardHandler))
+	b := budget.New("metadata", "--flag", 10_000, slog.New(slog.DiscardHandler), nil)
 	store, err := cluster.New(cluster.Options{Client: c, Cluster: "test", Budget: b, RequestTimeout: time.Minute})
 	must(err)
 	_, err = store.EnsureMeta(ctx)
@@ -60,7 +60,7 @@ func TestBudgetRefusesOnlyNewKeys(t *testing.T) {
 
 func TestBudgetLeavesRoomForOperators(t *testing.T) {
 	t.Parallel()
-	b, ctx := budget.New("metadata", "--flag", 200_000, slog.New(slog.DiscardHandler)), t.Context()
+	b, ctx := budget.New("metadata", "--flag", 200_000, slog.New(slog.DiscardHandler), nil), t.Context()
 	store, err := cluster.New(cluster.Options{Client: testetcd.Start(t).Client(t), Cluster: "test", Budget: b, RequestTimeout: time.Minute})
 	if err == nil {
 		_, err = store.EnsureMeta(ctx)

@@ -23,9 +23,9 @@ func (s *Store) keepSaved(ctx context.Context) {
 			}
 		}
 		began := s.opts.Clock.Now()
-		jobs.StateFile.Begin(s.opts.Logger, s)
+		jobs.StateFile.Begin(s.opts.Board, s)
 		err := s.Save()
-		jobs.StateFile.Note(s.opts.Logger, s, err)
+		jobs.StateFile.Note(s.opts.Board, s, err)
 		if err != nil && !failed {
 			s.opts.Logger.Error("cannot write the local copy of the metadata", "do", "check the disk; this node cannot restart without etcd", "err", err)
 		}

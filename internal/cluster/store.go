@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -32,7 +33,8 @@ type Options struct {
 	FS  vfs.FS
 	Dir string
 
-	Logger *slog.Logger   // default: nowhere
+	Logger *slog.Logger // default: nowhere
+	Board  *jobs.Board
 	Clock  election.Clock // default: the real one
 	// Now gives the times that are written to etcd. Default: Clock.Now.
 	Now func() time.Time

@@ -22,6 +22,7 @@ type Options struct {
 	Groups group.Config
 	Now    func() time.Time
 	Logger *slog.Logger
+	Board  *jobs.Board
 	// Topics returns the present topics without blocking. Default: there are none.
 	Topics func() *group.Topics
 	// RunJob sets the results of a share group's job. It returns within seconds, or when ctx ends.
@@ -204,13 +205,13 @@ const reloadDelay = time.Second
 func (c *Coordinator) Run(ctx context.Context) {
 	c.opts.Metrics.enter(over, loading)
 	defer c.enter(over)
-	defer jobs.Coordinator.Note(c.log, c, nil)
-	defer jobs.SkippedRecords.Note(c.log, c, nil)
+	defer jobs.Coordinator.Note(c.opts.Board, c, nil)
+	defer jobs.SkippedRecords.Note(c.opts.Board, c, nil)
 	for ctx.Err() == nil {
 		loadedAt := c.opts.Now()
-		jobs.Coordinator.Begin(c.log, c)
+		jobs.Coordinator.Begin(c.opts.Board, c)
 		m, err := c.load(ctx)
-		jobs.Coordinator.Note(c.log, c, err)
+		jobs.Coordinator.Note(c.opts.Board, c, err)
 		switch {
 		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
 			return

@@ -31,7 +31,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 			return
 		}
 		if unread++; unread == 1 {
-			jobs.SkippedRecords.Note(c.log, c, err)
+			jobs.SkippedRecords.Note(c.opts.Board, c, err)
 			c.log.Warn("skipped an unreadable consumer group record", "offset", s.Offset, "err", err)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -57,6 +58,7 @@ type ManagerOptions struct {
 	Replicas *replica.Manager
 	Changes  *peers.Notifier
 	Logger   *slog.Logger
+	Board    *jobs.Board
 	Now      func() time.Time
 	Budget   *budget.Budget // for the groups of all partitions; nil: no limit
 
@@ -145,7 +147,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
 		c := New(Options{
 			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics, RunJob: g.shares.run,
-			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
+			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index), Board: g.Board,
 		})
 		// Topics may have been deleted while nobody coordinated the partition.
 		for id, d := range v.Deleted {

@@ -303,7 +303,8 @@ const largeInterval = 10 * time.Second
 // allow: nothing that clients do makes them smaller.
 func (t *term) tooLarge(writes []*group.Write) {
 	t.c.opts.Metrics.tooLarge.Add(float64(len(writes)))
-	jobs.GroupSize.Note(t.c.log, t.c, fmt.Errorf("group %q exceeds %d bytes", writes[0].Group, t.c.opts.Log.MaxBatch()))
+	err := fmt.Errorf("group %q exceeds %d bytes", writes[0].Group, t.c.opts.Log.MaxBatch())
+	jobs.GroupSize.Report(t.c.opts.Board, t.c, jobs.Failure{Err: err, Subjects: jobs.Subjects{Group: writes[0].Group}})
 	if t.now.Sub(t.warned) < largeInterval {
 		return
 	}

@@ -232,7 +232,7 @@ func TestResponsesHoldOnlyTheirRecords(t *testing.T) {
 // A coordinator sends many commands at once, so all are admitted before the first is applied.
 func TestBurstOfNewGroupsIsBounded(t *testing.T) {
 	for size, most := range map[int64]int64{1 << 20: 1 << 20, 1 << 30: 13 << 20} { // the node's limit, and the shard's
-		memory := budget.New("shares", "", size, quiet)
+		memory := budget.New("shares", "", size, quiet, nil)
 		r := newRig(t, memory)
 		var commits sync.WaitGroup
 		for i := range 90 {

@@ -1,162 +1,149 @@
-// Package jobs lets a node's background jobs and fallback modes report to health.
-//
-// A job notes the result of each attempt on the node's board, and health shows the failures that last.
-// The board travels with the node's logger, so whatever can log a failure can report it. With any other
-// logger, as in a command, notes are discarded.
-//
-// A new job needs a line in jobs.go and a call. A failure ends with a success, with its subject, or
-// when it stops repeating, so idle partitions cost nothing.
 package jobs
 
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
 
 const (
-	defaultGrace = 10 * time.Second
-	hangLimit    = 2 * time.Minute
-	maxCause     = 400 // bytes
+	hangLimit = 2 * time.Minute
+	// These keep the report small that a node sends to each peer every second.
+	maxPerKind, maxPartitions, maxCause = 10, 10, 800
 )
 
-// Job is a kind of background work, or a mode. Its methods are safe for concurrent use, and take no
-// lock but the board's. Their key is any comparable value that tells instances apart, such as partitions.
-type Job struct {
-	what, remedy string
-	harmless     bool          // it needs no action, or another finding asks for it
-	grace        time.Duration // how long a failure must last; 0: defaultGrace
-	// expiry is for a job that may never note a success. Its failures count only while they repeat within this time.
-	expiry time.Duration
+// A Board holds a node's attempts that run or have failed. The zero value is ready, and a nil Board discards
+// all notes. It is safe for concurrent use, and holds its lock during no callback.
+//
+// The key of a note is any comparable value that tells the cases of a Kind apart, such as a partition.
+type Board struct {
+	mu      sync.Mutex
+	entries map[instance]entry
+	watched []func() []Problem
+
+	seen map[[7]string]time.Time // since when each watched problem exists; belongs to Problems
 }
 
-// Problem is a job that keeps failing or hangs, or a mode that is in force.
-type Problem struct {
-	What     string `json:"what"`
-	Remedy   string `json:"remedy"`
-	Harmless bool   `json:"harmless,omitempty"`
-	Count    int    `json:"count"` // of instances; Cause and Seconds are those of the oldest
-	Cause    string `json:"cause"`
-	Seconds  int64  `json:"seconds"`
+// Failure is the result of an attempt. Only Err is required, and without it the attempt has succeeded.
+type Failure struct {
+	Err error
+	Subjects
+	Amount int64
+	Advice string
+	As     *Kind        // the row to report, if the error calls for another
+	While  func() bool  // the failure also ends once this returns false; it must not block
+	Retry  func() error // for work that has no loop of its own; Board.Retry calls it until it returns nil
+
+	Since time.Time // of the failures in a row; set by the board
 }
 
 type instance struct {
-	job *Job
-	key any
+	kind *Kind
+	key  any
 }
 
 type entry struct {
-	running     time.Time // zero between attempts
-	first, last time.Time // of the failures in a row
-	cause       string
-	applies     func() bool  // may be nil
-	retry       func() error // may be nil
+	Failure
+	running time.Time // zero between attempts
+	last    time.Time // of the failures in a row
 }
 
-// A board holds only the instances that run or have failed.
-type board struct {
-	mu      sync.Mutex
-	entries map[instance]entry
-}
-
-type handler struct {
-	slog.Handler
-	board *board
-}
-
-func (h handler) WithAttrs(a []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(a), h.board}
-}
-func (h handler) WithGroup(name string) slog.Handler {
-	return handler{h.Handler.WithGroup(name), h.board}
-}
-
-// Attach returns log with a new board, unless it has one. Loggers that are derived from it share the board.
-func Attach(log *slog.Logger) *slog.Logger {
-	if boardOf(log) != nil {
-		return log
-	}
-	return slog.New(handler{log.Handler(), &board{entries: map[instance]entry{}}})
-}
-
-func boardOf(log *slog.Logger) *board {
-	if log == nil {
-		return nil
-	}
-	h, _ := log.Handler().(handler)
-	return h.board
-}
-
-func (b *board) update(i instance, change func(*entry)) {
+func (b *Board) update(i instance, change func(*entry)) (e entry) {
 	if b == nil {
-		return
+		change(&e)
+		return e
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.entries[i]
-	if change(&e); e.running.IsZero() && e.first.IsZero() {
+	e = b.entries[i]
+	if change(&e); e.running.IsZero() && e.Err == nil {
 		delete(b.entries, i)
+	} else if b.entries == nil {
+		b.entries = map[instance]entry{i: e}
 	} else {
 		b.entries[i] = e
 	}
+	return e
 }
 
-// Begin notes that an attempt has started or made progress. It counts as hanging until Note follows.
-func (j *Job) Begin(log *slog.Logger, key any) {
-	boardOf(log).update(instance{j, key}, func(e *entry) { e.running = time.Now() })
+// Begin notes that an attempt has started or made progress. It counts as hanging until its result follows.
+func (k *Kind) Begin(b *Board, key any) {
+	b.update(instance{k, key}, func(e *entry) { e.running = time.Now() })
 }
 
-// Note records the result of an attempt. A nil error clears the instance, also when its work is given up.
-// So that health can hide names, err must write them as topic/partition, group %q or transactional id %q.
-func (j *Job) Note(log *slog.Logger, key any, err error) { j.NoteWhile(log, key, err, nil) }
+// Note records the result of an attempt. A nil error clears the case, also when its work is given up.
+func (k *Kind) Note(b *Board, key any, err error) { k.Report(b, key, Failure{Err: err}) }
 
-// NoteWhile is Note for a failure that also ends once applies returns false. applies must not block.
-func (j *Job) NoteWhile(log *slog.Logger, key any, err error, applies func() bool) {
-	j.note(log, key, err, applies, nil)
-}
-
-// NoteRetry is Note for work that has no loop of its own. Retry calls retry until that returns nil.
-func (j *Job) NoteRetry(log *slog.Logger, key any, err error, retry func() error) {
-	j.note(log, key, err, nil, retry)
-}
-
-func (j *Job) note(log *slog.Logger, key any, err error, applies func() bool, retry func() error) {
-	boardOf(log).update(instance{j, key}, func(e *entry) {
-		if err == nil {
-			*e = entry{}
-			return
-		}
+// Report is Note with details. It returns since when the attempts have failed.
+func (k *Kind) Report(b *Board, key any, f Failure) (since time.Time) {
+	return b.update(instance{k, key}, func(e *entry) {
 		now := time.Now()
-		*e = entry{first: cmp.Or(e.first, now), last: now, cause: Shorten(err.Error(), maxCause), applies: applies, retry: retry}
-	})
+		f.Since = cmp.Or(e.Since, now)
+		if *e = (entry{}); f.Err != nil {
+			e.Failure, e.last = f, now
+		}
+	}).Since
 }
 
-// Retry repeats the failed work of NoteRetry. The owner of the board calls it regularly.
-func Retry(log *slog.Logger) {
-	b := boardOf(log)
-	for i, e := range b.snapshot() {
-		if e.retry != nil && e.retry() == nil {
+// Last returns the failure of a case, or the zero value.
+func (k *Kind) Last(b *Board, key any) Failure {
+	return b.update(instance{k, key}, func(*entry) {}).Failure
+}
+
+// Failures returns the current failures of some kinds, the oldest first, without waiting for a grace.
+func (b *Board) Failures(kinds ...*Kind) (all []Failure) {
+	for _, e := range b.current(func(k *Kind) bool { return slices.Contains(kinds, k) }) {
+		if e.Err != nil {
+			all = append(all, e.Failure)
+		}
+	}
+	slices.SortFunc(all, func(a, b Failure) int { return a.Since.Compare(b.Since) })
+	return all
+}
+
+// Watch adds a source whose problems are states and not attempts. Problems calls find, which must not block, and
+// times each result that has a grace for as long as find keeps returning it.
+func (b *Board) Watch(find func() []Problem) {
+	if b != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.watched = append(b.watched, find)
+	}
+}
+
+// Retry repeats the work of Failure.Retry. The owner of the board calls it regularly.
+func (b *Board) Retry() {
+	for i, e := range b.current(nil) {
+		if e.Retry != nil && e.Retry() == nil {
 			b.resolve(i, e)
 		}
 	}
 }
 
-func (b *board) snapshot() map[instance]entry {
+// current returns the entries of the wanted kinds, or of all for nil, and drops the failures that have ended.
+func (b *Board) current(wanted func(*Kind) bool) map[instance]entry {
 	if b == nil {
 		return nil
 	}
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	return maps.Clone(b.entries)
+	all := maps.Clone(b.entries)
+	b.mu.Unlock()
+	for i, e := range all {
+		if wanted != nil && !wanted(i.kind) {
+			delete(all, i)
+		} else if e.running.IsZero() && (i.kind.Expiry > 0 && time.Since(e.last) > i.kind.Expiry || e.While != nil && !e.While()) {
+			b.resolve(i, e)
+			delete(all, i)
+		}
+	}
+	return all
 }
 
 // resolve drops a failure, unless another has followed it.
-func (b *board) resolve(i instance, failure entry) {
+func (b *Board) resolve(i instance, failure entry) {
 	b.update(i, func(now *entry) {
 		if now.last.Equal(failure.last) {
 			*now = entry{running: now.running}
@@ -164,51 +151,55 @@ func (b *board) resolve(i instance, failure entry) {
 	})
 }
 
-// Shorten makes one line of at most limit bytes. It cuts between words, because part of a name could not be hidden.
-func Shorten(text string, limit int) string {
-	if text = strings.ReplaceAll(text, "\n", "; "); len(text) <= limit {
-		return text
+// Problems returns what has outlasted its grace, merged and limited. The owner of the board calls it
+// regularly, from one goroutine.
+func (b *Board) Problems() (limited []Problem) {
+	ofKind := map[[2]string]int{}
+	for _, p := range Merge(append(b.noted(), b.found()...)) {
+		kind, listed := [2]string{p.Name, p.What}, min(len(p.Partitions), maxPartitions)
+		if ofKind[kind]++; ofKind[kind] <= maxPerKind {
+			p.Partitions, p.More, p.Cause = p.Partitions[:listed], len(p.Partitions)-listed, Shorten(p.Cause, maxCause)
+			limited = append(limited, p)
+		}
 	}
-	return text[:max(strings.LastIndexAny(text[:limit], " /"), 0)]
+	return limited
 }
 
-// Problems returns one problem for each job that has any, in a fixed order. It also drops the failures
-// that have ended, so the owner of the board calls it regularly.
-func Problems(log *slog.Logger) []Problem {
-	b := boardOf(log)
-	var all []Problem
-	for i, e := range b.snapshot() {
-		j, lasted := i.job, time.Since(e.first)
-		if j.expiry > 0 {
-			lasted = e.last.Sub(e.first)
+func (b *Board) noted() (all []Problem) {
+	for i, e := range b.current(nil) {
+		k, lasted := cmp.Or(e.As, i.kind), time.Since(e.Since)
+		if k.Expiry > 0 {
+			lasted = e.last.Sub(e.Since)
 		}
-		switch {
-		case !e.running.IsZero() && time.Since(e.running) >= hangLimit:
-			e.first, e.cause = e.running, fmt.Sprintf("an attempt has made no progress for %v", hangLimit)
-		case e.first.IsZero():
-			continue
-		case e.running.IsZero() && (j.expiry > 0 && time.Since(e.last) > j.expiry || e.applies != nil && !e.applies()):
-			b.resolve(i, e)
-			continue
-		case lasted < cmp.Or(j.grace, defaultGrace):
+		if !e.running.IsZero() && time.Since(e.running) >= hangLimit {
+			e.Since, e.Err = e.running, fmt.Errorf("an attempt has made no progress for %v", hangLimit)
+		} else if e.Err == nil || lasted < k.Grace {
 			continue
 		}
-		all = append(all, Problem{j.what, j.remedy, j.harmless, 1, e.cause, int64(time.Since(e.first).Seconds())})
+		all = append(all, Problem{
+			Kind: *k, Subjects: e.Subjects, Count: 1, Amount: e.Amount, Cause: e.Err.Error(), Advice: e.Advice, Seconds: int64(time.Since(e.Since).Seconds()),
+		})
 	}
-	return Merge(all)
+	return all
 }
 
-// Merge sorts problems, and returns one for each job.
-func Merge(all []Problem) (merged []Problem) {
-	slices.SortFunc(all, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.What, b.What), cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(a.Cause, b.Cause))
-	})
-	for _, p := range all {
-		if last := len(merged) - 1; last >= 0 && merged[last].What == p.What {
-			merged[last].Count += p.Count
-		} else {
-			merged = append(merged, p)
+func (b *Board) found() (all []Problem) {
+	b.mu.Lock()
+	watched := b.watched
+	b.mu.Unlock()
+	seen, now := map[[7]string]time.Time{}, time.Now()
+	for _, find := range watched {
+		for _, p := range find() {
+			if p.Count = 1; p.Grace > 0 {
+				key := [7]string{p.Name, p.What, p.Mirror, p.Group, p.Topic, p.Key, fmt.Sprint(p.Partitions)}
+				seen[key] = cmp.Or(b.seen[key], now)
+				if p.Seconds = int64(now.Sub(seen[key]).Seconds()); now.Sub(seen[key]) < p.Grace {
+					continue
+				}
+			}
+			all = append(all, p)
 		}
 	}
-	return merged
+	b.seen = seen
+	return all
 }

@@ -3,7 +3,7 @@ package jobs
 import (
 	"errors"
 	"fmt"
-	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,50 +11,81 @@ import (
 
 func TestProblemsLastAsLongAsTheirCauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, failure := Attach(slog.New(slog.DiscardHandler)), errors.New("first")
+		b, failure := new(Board), errors.New("first")
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			time.Sleep(d)
 			got := ""
-			for _, p := range Problems(log) {
+			for _, p := range b.Problems() {
 				got += fmt.Sprint(p.Count, " ", p.Cause)
 			}
 			if got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
-		Compaction.Note(Attach(log).With("a", 1).WithGroup("b"), 1, failure)
-		after(defaultGrace-time.Second, "")
+		Compaction.Note(b, 1, failure)
+		after(usual-time.Second, "")
 		exists := true
-		Compaction.NoteWhile(log, 2, errors.New("another"), func() bool { return exists })
-		Compaction.Begin(log, 1)
-		after(defaultGrace, "2 first")
-		Compaction.Note(log, 1, nil)
+		Compaction.Report(b, 2, Failure{Err: errors.New("another"), While: func() bool { return exists }})
+		Compaction.Begin(b, 1)
+		after(usual, "2 first")
+		Compaction.Note(b, 1, nil)
 		after(time.Hour, "1 another")
 		exists = false
 		after(0, "")
 
-		Snapshot.Note(log, 1, failure)
-		after(defaultGrace, "") // it has not repeated
-		Snapshot.Note(log, 1, failure)
+		Snapshot.Note(b, 1, failure)
+		after(usual, "") // it has not repeated
+		Snapshot.Note(b, 1, failure)
 		after(brief, "1 first")
 		after(time.Second, "")
 
 		result := failure
-		StateFile.NoteRetry(log, 1, failure, func() error { return result })
-		Retry(log)
-		after(defaultGrace, "1 first")
+		StateFile.Report(b, 1, Failure{Err: failure, Retry: func() error { return result }})
+		b.Retry()
+		after(usual, "1 first")
 		result = nil
-		Retry(log)
+		b.Retry()
 		after(0, "")
 
-		Snapshot.Begin(log, 1)
+		Snapshot.Begin(b, 1)
 		after(hangLimit-time.Second, "")
 		after(time.Second, "1 an attempt has made no progress for 2m0s")
-		Snapshot.Note(log, 1, nil)
-		Compaction.Note(slog.Default(), 1, failure)
-		if after(time.Hour, ""); len(boardOf(log).entries) > 0 {
-			t.Errorf("the board keeps %v", boardOf(log).entries)
+		Snapshot.Note(b, 1, nil)
+		Compaction.Note(nil, 1, failure)
+		if after(time.Hour, ""); len(b.entries) > 0 {
+			t.Errorf("the board keeps %v", b.entries)
+		}
+	})
+}
+
+func TestWatchedProblemsAreTimedAndLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Board
+		var found []Problem
+		b.Watch(func() []Problem { return found })
+		after := func(d time.Duration) []Problem {
+			b.Problems()
+			time.Sleep(d)
+			return b.Problems()
+		}
+		for i := range 10_000 {
+			p := Problem{Kind: *Compaction, Subjects: Partition("t", int32(i)), Amount: 2, Cause: strings.Repeat("long ", 1000)}
+			p.Group = fmt.Sprint(i % 100)
+			found = append(found, p)
+		}
+		if got := after(usual - 1); len(got) > 0 {
+			t.Fatalf("within the grace: %d problems", len(got))
+		}
+		got := after(1)
+		if p := got[0]; len(got) != maxPerKind || len(p.Partitions) != maxPartitions || p.More != 90 || p.Count != 100 || p.Amount != 200 || p.Seconds != 10 || len(p.Cause) > maxCause {
+			t.Errorf("%d problems, the first %+v", len(got), p)
+		}
+		first := found[:1]
+		found = nil
+		after(0)
+		if found = first; len(after(usual-1)) > 0 {
+			t.Error("a problem that returns has no new grace")
 		}
 	})
 }

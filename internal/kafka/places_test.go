@@ -25,7 +25,7 @@ func (r *rig) age() {
 }
 
 func TestStalledConnectionGivesWay(t *testing.T) {
-	b := budget.New("connections", "--flag", connectionBytes*5/2, slog.New(slog.DiscardHandler))
+	b := budget.New("connections", "--flag", connectionBytes*5/2, slog.New(slog.DiscardHandler), nil)
 	r := newRig(t, func(o *Options) { o.Limits.Connections, o.Limits.LoginTimeout = b, time.Hour })
 	served := func(c *rawClient) *rawClient {
 		ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 0)

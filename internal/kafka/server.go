@@ -43,6 +43,7 @@ type Options struct {
 	Backend    Backend
 	Forward    Forwarder // answers instead of a backend
 	Logger     *slog.Logger
+	Board      *jobs.Board
 	Limits     Limits
 	Registerer prometheus.Registerer // may be nil
 	// MetricPrefix is what the names of the metrics begin with. Default
@@ -320,7 +321,7 @@ func (s *Server) accept(l Listener) error {
 			}
 			// Out of descriptors, or the peer has gone: try again, slower each time.
 			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-			jobs.Connections.Note(s.log, s, err)
+			jobs.Connections.Note(s.opts.Board, s, err)
 			s.log.Warn("can't accept a kafka connection", "listener", l.Name, "err", err, "retry_in", backoff)
 			select {
 			case <-time.After(backoff):
@@ -365,7 +366,7 @@ func (s *Server) start(l Listener, nc net.Conn, inside *auth.Caller) {
 		nc.Close()
 		if full {
 			s.metrics.rejected.WithLabelValues("limit").Inc()
-			jobs.Connections.Note(s.log, s, fmt.Errorf("the Kafka port is at its limit, with %d open", others))
+			jobs.Connections.Note(s.opts.Board, s, fmt.Errorf("the Kafka port is at its limit, with %d open", others))
 			if s.noise.allow("limit") {
 				s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", others, "limit", s.opts.Limits.MaxConnections)
 			}

@@ -22,7 +22,7 @@ func (n *Net) accept() {
 			if n.ctx.Err() != nil {
 				return
 			}
-			jobs.Connections.Note(n.opts.Logger, n, err)
+			jobs.Connections.Note(n.opts.Board, n, err)
 			n.opts.Logger.Warn("can't accept a peer's connection", "err", err)
 			if pace.Sleep(n.ctx, backoff.Next()) != nil {
 				return

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
@@ -36,6 +37,7 @@ type Options struct {
 	Resolver Resolver
 	// Logger; nil discards.
 	Logger *slog.Logger
+	Board  *jobs.Board
 	// Registerer gets the metrics raftsman_raftnet_*, until Close. It may be nil.
 	Registerer prometheus.Registerer
 	// CheckPeer may refuse a node's incarnation, on both sides of the handshake.

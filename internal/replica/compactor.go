@@ -153,7 +153,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	c.mu.Unlock()
 	wanted := p.Compactor().KeyMemory()
 	if wanted == 0 {
-		jobs.Compaction.Note(c.Logger, key, nil)
+		jobs.Compaction.Note(c.Board, key, nil)
 		return
 	}
 	memory := c.memoryFor(wanted)
@@ -162,18 +162,19 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	}
 	defer c.memory.Release(memory)
 	began := time.Now()
-	jobs.Compaction.Begin(c.Logger, key)
+	jobs.Compaction.Begin(c.Board, key)
 	stats, more, err := p.Compactor().Compact(ctx, partition.CompactLimits{
 		Memory: memory,
 		Wait: func(ctx context.Context, bytes int) error {
-			defer jobs.Compaction.Begin(c.Logger, key)
+			defer jobs.Compaction.Begin(c.Board, key)
 			return c.Scheduler.Follow(ctx, &c.pace, int64(bytes))
 		},
 	})
 	if err != nil {
 		err = fmt.Errorf("%s/%d: %w", p.Topic(), key.id.Index, err)
 	}
-	jobs.Compaction.NoteWhile(c.Logger, key, err, func() bool { _, open := c.Replicas.byReplica(key.id, key.replica); return open })
+	stays := func() bool { _, is := c.Replicas.byReplica(key.id, key.replica); return is }
+	jobs.Compaction.Report(c.Board, key, jobs.Failure{Err: err, Subjects: jobs.Partition(p.Topic(), key.id.Index), While: stays})
 	if ctx.Err() != nil || !more && err == nil {
 		return
 	}
@@ -292,6 +293,7 @@ type CompactorOptions struct {
 	Replicas         *Manager
 	Scheduler        *iosched.Scheduler // may be nil
 	Logger           *slog.Logger
+	Board            *jobs.Board
 
 	// Workers is how many replicas may be compacted at a time; default 1.
 	Workers int

@@ -64,7 +64,7 @@ func (r *Manager) followCopies(ctx context.Context, s successors, search bool) b
 		r.copies.failedAt = time.Now()
 		r.log.Error("cannot keep or remove earlier copies of partitions that were split off or merged, retrying", "do", "check the disk", "err", err)
 	}
-	jobs.Cleanup.Note(r.log, "copies", err)
+	jobs.Cleanup.Note(r.board, "copies", err)
 	done = done && err == nil
 	r.copies.searchedAll = r.copies.searchedAll || fresh && done
 	return done

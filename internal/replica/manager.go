@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -38,6 +39,7 @@ type Manager struct {
 	space                    func(g *replication.Group) partition.Space
 	maintenance              time.Duration
 	log                      *slog.Logger
+	board                    *jobs.Board
 	now                      func() time.Time
 	clusterTime              partition.ClusterTime
 	view                     func() *cluster.View
@@ -108,6 +110,7 @@ type Options struct {
 	MaxReplicas int
 	Upkeep      time.Duration // between rounds of retention; 0: the default
 	Logger      *slog.Logger
+	Board       *jobs.Board
 	Now         func() time.Time
 	Time        partition.ClusterTime // may be nil
 
@@ -139,7 +142,7 @@ type Options struct {
 func NewManager(o Options) (*Manager, error) {
 	r := &Manager{
 		Fs: o.FS, dir: o.Dir, self: o.Self, incarnation: o.Incarnation, static: o.Static, maxBatch: o.MaxBatch, maxReplicas: o.MaxReplicas,
-		maintenance: o.Upkeep, log: o.Logger, now: o.Now, clusterTime: o.Time, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
+		maintenance: o.Upkeep, log: o.Logger, board: o.Board, now: o.Now, clusterTime: o.Time, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
 		onStatus: o.OnStatus, onShardStatus: o.OnShardStatus, onOpened: o.OnOpened, onStep: o.OnStep, rescan: o.Rescan, locate: o.Locate,
 		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),

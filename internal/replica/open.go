@@ -144,7 +144,7 @@ func (r *Manager) markLog(replica uint64) error {
 func (r *Manager) replicaConfig(replica uint64) partition.Config {
 	return partition.Config{
 		Replica: replica, Dir: r.ReplicaDir(replica), Host: r.host, Segments: r.segments, Metrics: r.metrics, Producers: r.producers, Shares: r.shares, Remote: r.remote,
-		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, OnChange: r.rescan, Logger: r.log, Now: r.now, Time: r.clusterTime,
+		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, OnChange: r.rescan, Logger: r.log, Board: r.board, Now: r.now, Time: r.clusterTime,
 		Stalled: r.settingsAge.stalled, Level: r.level, Space: r.space,
 	}
 }

@@ -31,12 +31,12 @@ func (r *Manager) purgeClosed(v *cluster.View) (pending bool) {
 		c := r.closedShards[f.Replica]
 		reserved := time.Since(c.failedAt) >= purgeRetry && r.exclusively(f, func() {
 			err := r.purge(v, f, &c)
-			jobs.Cleanup.NoteWhile(r.log, f.Replica, err, func() bool {
+			jobs.Cleanup.Report(r.board, f.Replica, jobs.Failure{Err: err, While: func() bool {
 				r.mu.Lock()
 				defer r.mu.Unlock()
 				_, stored := r.onDisk[f.Replica]
 				return stored && r.open[f.Replica] == nil
-			})
+			}})
 			if err != nil {
 				r.log.Warn("cannot remove deleted topics from a closed shard, retrying", f.raftGroup().LogAttrs("replica", f.Replica, "err", err)...)
 				c.failedAt, pending = time.Now(), true

@@ -76,7 +76,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	failed = r.runSteps(ctx, steps) || failed || !kept || r.copies.awaitsLeader
 	pending = ctx.Err() == nil && r.purgeClosed(v) || pending
 	if err := r.dropDeletedTombstones(v); err != nil {
-		jobs.Leftovers.NoteRetry(r.log, r, err, func() error { return r.dropDeletedTombstones(r.view()) })
+		jobs.Leftovers.Report(r.board, r, jobs.Failure{Err: err, Retry: func() error { return r.dropDeletedTombstones(r.view()) }})
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
 	}
 	r.forgetDeleted(v)
@@ -225,7 +225,7 @@ func (r *Manager) end(id cluster.RaftGroupID, err error) {
 	if err != nil {
 		err = fmt.Errorf("%s: %w", id, err)
 	}
-	jobs.Replica.Note(r.log, id, err)
+	jobs.Replica.Note(r.board, id, err)
 }
 
 // runSteps runs steps concurrently, waits for them, and reports whether any failed.
@@ -243,7 +243,7 @@ func (r *Manager) runSteps(ctx context.Context, steps []step) bool {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			jobs.Replica.Begin(r.log, s.id)
+			jobs.Replica.Begin(r.board, s.id)
 			var err error
 			if ctx.Err() == nil {
 				err = s.run()

@@ -69,7 +69,7 @@ func (r *Manager) CompareSettings(peers cluster.Stamp, isolated bool) (own clust
 	} else if isolated || v.Source == cluster.SourceDisk {
 		held = errors.New("the node cannot confirm its settings without etcd")
 	}
-	jobs.Deletions.Note(r.log, nil, held)
+	jobs.Deletions.Note(r.board, nil, held)
 	return a.changed, missed
 }
 

@@ -80,13 +80,13 @@ func TestUnreadableSettingsDeleteNothing(t *testing.T) {
 
 func TestRepeatedPausesAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &Manager{log: jobs.Attach(slog.New(slog.DiscardHandler)), view: func() *cluster.View { return &cluster.View{Source: cluster.SourceEtcd} }}
+		r := &Manager{log: slog.New(slog.DiscardHandler), board: new(jobs.Board), view: func() *cluster.View { return &cluster.View{Source: cluster.SourceEtcd} }}
 		after := func(seconds ...time.Duration) int {
 			for _, s := range seconds {
 				time.Sleep(s * time.Second)
 				r.CompareSettings(cluster.Stamp{}, false)
 			}
-			return len(jobs.Problems(r.log))
+			return len(r.board.Problems())
 		}
 		expect.That(after(1, 60, 1), after(4, 1, 4, 1), after(1, 1, 1)).Is(t, 0, 1, 0)
 	})

@@ -210,10 +210,10 @@ func (r *Manager) warnOfUnknown(v *cluster.View) {
 	for replica, f := range r.onDisk {
 		if id := f.raftGroup(); !v.HasOwner(id) && !v.IsDeleted(id) && !r.forgotten[replica] {
 			r.forgotten[replica] = true
-			jobs.UnknownReplica.NoteWhile(r.log, replica, fmt.Errorf("replica %d", replica), func() bool {
+			jobs.UnknownReplica.Report(r.board, replica, jobs.Failure{Err: fmt.Errorf("replica %d", replica), While: func() bool {
 				_, stored := r.stored(replica)
 				return stored && !r.view().HasOwner(id)
-			})
+			}})
 			r.log.Warn("keeping a replica whose topic or shard is not in etcd", id.LogAttrs("replica", replica, "dir", r.ReplicaDir(replica),
 				"do", "if all its topics were deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")...)
 		}

@@ -41,6 +41,7 @@ type Config struct {
 	Node    int32 // 0: a gateway that is no node
 	Version string
 	Logger  *slog.Logger
+	Board   *jobs.Board
 }
 
 // Tracer makes spans. It is safe for concurrent use.
@@ -78,7 +79,7 @@ func New(cfg Config) (*Tracer, error) {
 	t := &Tracer{
 		// Sample has decided when a span is started.
 		provider: sdk.NewTracerProvider(sdk.WithSampler(sdk.AlwaysSample()), sdk.WithResource(resource.NewSchemaless(attrs...)),
-			sdk.WithBatcher(&told{SpanExporter: exporter, log: cfg.Logger, endpoint: cfg.Endpoint}, sdk.WithBatchTimeout(time.Second))),
+			sdk.WithBatcher(&told{SpanExporter: exporter, log: cfg.Logger, board: cfg.Board, endpoint: cfg.Endpoint}, sdk.WithBatchTimeout(time.Second))),
 		below: uint64(min(max(cfg.Sample, 0), 1) * (1 << 63)),
 	}
 	t.tracer = t.provider.Tracer("github.com/raftsman/raftsman")
@@ -154,6 +155,7 @@ func (s Span) Child(name string, from, to time.Time) {
 type told struct {
 	sdk.SpanExporter
 	log      *slog.Logger
+	board    *jobs.Board
 	endpoint string
 	lost     atomic.Bool
 }
@@ -161,7 +163,7 @@ type told struct {
 // ExportSpans implements sdk.SpanExporter. The SDK would print errors by itself.
 func (e *told) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	err := e.SpanExporter.ExportSpans(ctx, spans)
-	jobs.Traces.Note(e.log, nil, err)
+	jobs.Traces.Note(e.board, nil, err)
 	if e.lost.Swap(err != nil) == (err != nil) {
 		return nil
 	}

@@ -35,6 +35,7 @@ type Options struct {
 	Mark    func(ctx context.Context, m partition.Marker, partitions []txn.Partition) error
 	Now     func() time.Time
 	Logger  *slog.Logger
+	Board   *jobs.Board
 	Metrics *Metrics
 	Budget  *budget.Budget
 	// Reached returns the time by which ids expire. None does while it is the Unix epoch. Default: Now.
@@ -61,12 +62,12 @@ const reloadDelay = time.Second
 // Run coordinates until ctx ends or the term is over, and returns when nothing runs any more.
 func (c *Coordinator) Run(ctx context.Context) {
 	defer c.enter(nil, true)
-	defer jobs.Coordinator.Note(c.Logger, c, nil)
-	defer jobs.SkippedRecords.Note(c.Logger, c, nil)
+	defer jobs.Coordinator.Note(c.Board, c, nil)
+	defer jobs.SkippedRecords.Note(c.Board, c, nil)
 	for ctx.Err() == nil {
-		jobs.Coordinator.Begin(c.Logger, c)
+		jobs.Coordinator.Begin(c.Board, c)
 		s, err := c.load(ctx)
-		jobs.Coordinator.Note(c.Logger, c, err)
+		jobs.Coordinator.Note(c.Board, c, err)
 		switch {
 		case errors.Is(err, coordinator.ErrTermOver) || ctx.Err() != nil:
 			return
@@ -88,7 +89,7 @@ func (c *Coordinator) load(ctx context.Context) (*session, error) {
 	err := coordinator.Scan(ctx, c.Log, c.Term, func(r coordinator.Stored) {
 		switch id, state, err := txn.Decode(r.Key, r.Value); {
 		case err != nil:
-			jobs.SkippedRecords.Note(c.Logger, c, err)
+			jobs.SkippedRecords.Note(c.Board, c, err)
 			c.Logger.Error("skipped an unreadable transaction record", "do", "look for open transactions: raftsman txn list", "offset", r.Offset, "err", err)
 		case state.Known():
 			s.ids[id] = &entry{State: state}

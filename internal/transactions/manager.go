@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 )
@@ -31,6 +32,7 @@ type ManagerOptions struct {
 	Groups     *coordinator.Manager
 	Changes    *peers.Notifier
 	Logger     *slog.Logger
+	Board      *jobs.Board
 	Now        func() time.Time
 	Reached    func() time.Time // see Options
 	Config     func() Config
@@ -85,7 +87,7 @@ func (m *Manager) Run(ctx context.Context) {
 func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) *Coordinator {
 	return New(Options{
 		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Reached: m.Reached, Metrics: m.metrics, Budget: m.Budget,
-		Logger: m.Logger.With("topic", StateTopic, "partition", index),
+		Logger: m.Logger.With("topic", StateTopic, "partition", index), Board: m.Board,
 	})
 }
 

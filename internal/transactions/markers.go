@@ -35,7 +35,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 	began, connected, told := time.Now(), time.Now(), false
 	defer func() {
 		if told {
-			jobs.Markers.Note(m.Logger, marker.ProducerID, nil)
+			jobs.Markers.Note(m.Board, marker.ProducerID, nil)
 		}
 	}()
 	for pause := coordinator.MinPause; len(partitions) > 0; pause = min(2*pause, coordinator.MaxPause) {
@@ -53,7 +53,8 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 		})
 		if len(partitions) > 0 && !told && time.Since(began) > slowMarkers {
 			told = true
-			jobs.Markers.Note(m.Logger, marker.ProducerID, fmt.Errorf("%s/%d does not take the marker of producer %d", partitions[0].Topic, partitions[0].Index, marker.ProducerID))
+			err := fmt.Errorf("%s/%d does not take the marker of producer %d", partitions[0].Topic, partitions[0].Index, marker.ProducerID)
+			jobs.Markers.Report(m.Board, marker.ProducerID, jobs.Failure{Err: err, Subjects: jobs.Partition(partitions[0].Topic, partitions[0].Index)})
 			m.Logger.Warn("a transaction waits for a partition to take its marker", "do", "raftsman cluster health",
 				"producer", marker.ProducerID, "topic", partitions[0].Topic, "partition", partitions[0].Index, "partitions", len(partitions))
 		}

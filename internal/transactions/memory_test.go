@@ -17,7 +17,7 @@ import (
 )
 
 func (w *world) electWithBudget(size int64) {
-	w.budget = budget.New("transactions", "--flag", size, slog.New(slog.DiscardHandler))
+	w.budget = budget.New("transactions", "--flag", size, slog.New(slog.DiscardHandler), nil)
 	w.elect()
 }
 

@@ -38,7 +38,7 @@ func (c *Config) validateBudgets(p *problems) {
 func (n *Node) openBudgets() error {
 	all := new(budget.Collector)
 	for _, s := range n.budgets.settings(&n.cfg) {
-		*s.budget = budget.New(s.name, s.flag, s.size, n.log)
+		*s.budget = budget.New(s.name, s.flag, s.size, n.log, n.cfg.board)
 		all.Budgets = append(all.Budgets, *s.budget)
 	}
 	budget.Pool(all.Budgets...)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -361,6 +362,7 @@ type Config struct {
 
 	// What Serve passes on.
 	credentials     *enroll.Credentials
+	board           *jobs.Board
 	expectedCluster string // the id of the cluster that the node has found
 	etcdIsCurrent   func() bool
 	etcdState       func() (ready, eligible bool, voters []string)

@@ -112,12 +112,12 @@ func (n *Node) openReplication(strict bool) (err error) {
 	if err != nil {
 		return err
 	}
-	n.peers = peers.NewDirectory(peers.Options{Self: id.NodeID, FS: c.FS, DataDir: c.DataDir, Logger: n.log, Registration: n.self, Changed: n.wake})
+	n.peers = peers.NewDirectory(peers.Options{Self: id.NodeID, FS: c.FS, DataDir: c.DataDir, Logger: n.log, Board: c.board, Registration: n.self, Changed: n.wake})
 	savedTime := n.peers.Load()
 	n.peers.Update(n.store.View())
 	n.replicas, err = replica.NewManager(replica.Options{
 		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
-		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.clock.Now, Time: n.clock,
+		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Board: c.board, Now: n.clock.Now, Time: n.clock,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
 		InternalSegments: map[string]int64{coordinator.OffsetsTopic: n.volume.InternalSegment(), transactions.StateTopic: n.volume.InternalSegment()},
 		Space:            func(g *replication.Group) partition.Space { return n.monitor.Space(g) },
@@ -137,7 +137,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
 		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
 		CatchUpRate: c.CatchUpRate, CatchUps: c.CatchUpConcurrency, MoveRate: c.RebalanceRate,
-		OnFatal: n.logFailed, FS: c.FS, Logger: n.log, Registerer: c.Registerer,
+		OnFatal: n.logFailed, FS: c.FS, Logger: n.log, Board: c.board, Registerer: c.Registerer,
 	})
 	if err != nil {
 		return datadir.WithRemedy(err)
@@ -172,7 +172,7 @@ func (n *Node) openReplicas() (err error) {
 	}
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
-		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
+		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Board: c.board, Now: n.now, CheckLogs: n.checkLogs,
 		Tiering: n.tiering, Ledger: n.disks.Data, Scheduler: n.disks.Scheduler(), LostLog: n.lostLog,
 	}); err != nil {
 		return err
@@ -180,7 +180,7 @@ func (n *Node) openReplicas() (err error) {
 	compactors := c.cores().Compactors()
 	if n.compactor, err = replica.NewCompactor(replica.CompactorOptions{
 		Workers: compactors, Scheduler: n.disks.Scheduler(), LowSpace: func() bool { return n.monitor.Room() < 2*int64(compactors)*c.SegmentBytes },
-		CompactionRate: c.CompactionRate, CompactionMemory: c.CompactionMemory, Registerer: n.metrics, Replicas: n.replicas, Logger: n.log,
+		CompactionRate: c.CompactionRate, CompactionMemory: c.CompactionMemory, Registerer: n.metrics, Replicas: n.replicas, Logger: n.log, Board: c.board,
 	}); err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (n *Node) openReplicas() (err error) {
 		return err
 	}
 	n.replicas.Attach(replica.Services{
-		Host: n.host, Segments: seglog.Options{FS: c.FS, Logger: n.log, Writer: writer, OnFatal: n.diskFailed}, Metrics: n.partitionMetrics,
+		Host: n.host, Segments: seglog.Options{FS: c.FS, Logger: n.log, Board: c.board, Writer: writer, OnFatal: n.diskFailed}, Metrics: n.partitionMetrics,
 		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt, Producers: n.budgets.producers, Shares: n.budgets.shares, Remote: n.tiering,
 	})
 	n.onStop("replicas", n.replicas.Close)
@@ -216,7 +216,7 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, Disks: n.disks, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock, EtcdFaults: n.etcdFaults,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Board: c.board, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
 		WALDir: c.WALDir, DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter, StoreProblems: n.tierStore.Problems,
 		PurgeFailure: n.tierStore.PurgeFailure,
 		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
@@ -233,13 +233,13 @@ func (n *Node) openSupervision() (err error) {
 func (n *Node) openServices() (err error) {
 	c := &n.cfg
 	n.producerIDs = producerid.New(producerid.Options{
-		FS: c.FS, DataDir: c.DataDir, Identity: n.dir.ID, Store: n.store, Logger: n.log,
+		FS: c.FS, DataDir: c.DataDir, Identity: n.dir.ID, Store: n.store, Logger: n.log, Board: c.board,
 		Rollback: func() uint64 { id, _ := n.host.Rollback(); return id },
 	})
 	n.onClose("producer ids", quietly(n.producerIDs.Close))
 	if n.groups, err = coordinator.NewManager(coordinator.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
-		Logger: n.log, Now: n.clock.Now, Budget: n.budgets.groups,
+		Logger: n.log, Board: c.board, Now: n.clock.Now, Budget: n.budgets.groups,
 		ConfigOf:    n.groupConfig,
 		ShareReport: n.shareReport,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
@@ -248,7 +248,7 @@ func (n *Node) openServices() (err error) {
 	}
 	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Replicas: n.replicas, Groups: n.groups,
-		Changes: n.changes, Logger: n.log, Now: n.clock.Now, Reached: n.expiryTime("transactional.id.expiration.ms"),
+		Changes: n.changes, Logger: n.log, Board: c.board, Now: n.clock.Now, Reached: n.expiryTime("transactional.id.expiration.ms"),
 		Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
@@ -284,7 +284,7 @@ func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 	stopMirrors := n.mirrors.Lead(ctx, l)
 	defer stopMirrors()
 	return controller.Run(ctx, l, n.store, controller.Options{
-		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds,
+		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds, Board: n.cfg.board,
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles, Purged: n.tierStore.Purged,

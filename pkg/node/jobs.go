@@ -26,20 +26,23 @@ func (n *Node) watchModes(ctx context.Context) {
 	if c.RaftStore == RaftStoreBoltDB && c.WALMaxAge > 0 {
 		off = append(off, errors.New("--wal-max-age has no effect with --raft-store boltdb"))
 	}
-	jobs.Safeguard.Note(n.log, nil, errors.Join(off...))
+	jobs.Safeguard.Note(c.board, nil, errors.Join(off...))
 	for pace.Sleep(ctx, modeInterval) == nil {
-		jobs.Loops.NoteWhile(n.log, nil, n.Alive(), func() bool { return n.Alive() != nil })
-		jobs.FeatureLevel.Note(n.log, nil, fits(n.store.View()))
-		jobs.EtcdAlarm.Note(n.log, nil, n.etcdAlarms(ctx))
-		jobs.EtcdCert.Note(n.log, nil, n.etcd.CheckCertificate())
-		jobs.Retry(n.log)
+		jobs.Loops.Report(c.board, nil, jobs.Failure{Err: n.Alive(), While: func() bool { return n.Alive() != nil }})
+		jobs.FeatureLevel.Note(c.board, nil, fits(n.store.View()))
+		jobs.EtcdAlarm.Note(c.board, nil, n.etcdAlarms(ctx))
+		jobs.EtcdCert.Note(c.board, nil, n.etcd.CheckCertificate())
+		c.board.Retry()
 		for _, file := range []string{c.Security.JoinSecretFile, c.Security.GatewaySecretFile} {
 			if file != "" && c.Security.Enabled {
-				jobs.Secret.Note(n.log, file, seed.Secret(file).Check())
+				jobs.Secret.Note(c.board, file, seed.Secret(file).Check())
 			}
 		}
 	}
 }
+
+// NoteReload tells health why changed settings are not in effect, or with nil that they are.
+func (n *Node) NoteReload(err error) { jobs.Reload.Note(n.cfg.board, nil, err) }
 
 // etcdAlarms reads a member's status, because listing the alarms is a write to etcd's log.
 func (n *Node) etcdAlarms(ctx context.Context) error {

@@ -69,7 +69,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	cfg.Logger = jobs.Attach(cfg.Logger) // the embedded etcd reports too
+	cfg.board = new(jobs.Board) // the embedded etcd reports too
 	id, ok, err := Whose(vfs.OS, cfg.DataDir)
 	if err != nil && !ok {
 		return err
@@ -125,7 +125,7 @@ func (e *entry) open(ctx context.Context) (*join.Session, error) {
 	s, err := join.Open(ctx, join.Options{
 		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
 		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
-		Secret: c.Secret, Logger: c.Logger, Registerer: c.Registerer,
+		Secret: c.Secret, Logger: c.Logger, Board: c.board, Registerer: c.Registerer,
 		Discover: e.Discover, Bootstrap: e.Bootstrap, Discoverable: e.Discoverable, Via: e.Via,
 		Group: cmp.Or(e.Group, discovery.DefaultGroup), Interface: e.Interface, Timeout: cmp.Or(e.Timeout, 5*time.Second), TestDelay: e.TestDelay,
 		EtcdClientPort: cmp.Or(e.EtcdClientPort, 2379), EtcdPeerPort: cmp.Or(e.EtcdPeerPort, 2380),

@@ -38,7 +38,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	}
 	n.etcd, err = etcdclient.Open(stop, etcdclient.Options{
 		DialOptions: secured,
-		Target:      etcdclient.Target(c.Etcd), SessionTTL: c.SessionTTL, FS: c.FS, DataDir: c.DataDir, Registerer: n.metrics, Logger: n.log, Now: n.now,
+		Target:      etcdclient.Target(c.Etcd), SessionTTL: c.SessionTTL, FS: c.FS, DataDir: c.DataDir, Registerer: n.metrics, Logger: n.log, Board: n.cfg.board, Now: n.now,
 	})
 	if err != nil {
 		return unlessStopped(stop, err)
@@ -48,7 +48,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	n.store, err = cluster.New(cluster.Options{
 		Budget: n.budgets.metadata, Now: n.clock.SystemNow,
 		Client: n.etcd.Client, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, Name: name, ClusterID: n.ClusterID(),
-		FS: c.FS, Dir: c.DataDir, Logger: n.log, Version: c.Version, Unsecured: !c.Security.Enabled,
+		FS: c.FS, Dir: c.DataDir, Logger: n.log, Board: n.cfg.board, Version: c.Version, Unsecured: !c.Security.Enabled,
 	})
 	if err != nil {
 		return err

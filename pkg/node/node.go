@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -55,7 +56,7 @@ func New(cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Logger = jobs.Attach(cfg.Logger)
+	cfg.board = cmp.Or(cfg.board, new(jobs.Board))
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, now: cfg.Clock, started: cfg.Clock(), metrics: &registry{Registerer: cfg.Registerer},
 		changes: new(peers.Notifier), turns: new(watchdog.Watchdog), scan: make(chan struct{}, 1),

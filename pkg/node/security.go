@@ -45,7 +45,7 @@ func (c *Config) enrollment(node int32, more ...string) enroll.Options {
 			EtcdCert: c.Etcd.Cert, EtcdCA: c.Etcd.CACert, OAuthCA: s.OAuth.CA,
 		},
 		Dial:   c.dialClientPort(),
-		Logger: c.Logger, DenyFile: s.DenyFile,
+		Logger: c.Logger, Board: c.board, DenyFile: s.DenyFile,
 	}
 }
 
@@ -159,14 +159,14 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 	opts := access.Options{
 		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
 		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
-		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log,
+		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log, Board: n.cfg.board,
 		OnDeny: n.keyring.Disconnect, Quotas: n.quotas,
 	}
 	if opts.MappingRules, err = pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
 		return err
 	}
 	if o := s.OAuth; o.JWKSURL != "" {
-		cfg := oauth.Config{JWKSURL: o.JWKSURL, Issuer: o.Issuer, Audience: o.Audience, AnyAudience: o.AnyAudience, Claim: o.Claim, CA: o.CA}
+		cfg := oauth.Config{JWKSURL: o.JWKSURL, Issuer: o.Issuer, Audience: o.Audience, AnyAudience: o.AnyAudience, Claim: o.Claim, CA: o.CA, Board: n.cfg.board}
 		// Keys of another endpoint must not count.
 		cache := n.cfg.credentials.Dir.Path(fmt.Sprintf("jwks-%.8x.json", sha256.Sum256([]byte(o.JWKSURL))))
 		if opts.Tokens, err = oauth.New(cfg, cache, n.log); err != nil {
@@ -243,7 +243,7 @@ func (n *Node) reportSecurity(ctx context.Context) {
 	var told cluster.NodeSecurity
 	for pace.Sleep(ctx, time.Second) == nil {
 		err := n.store.RecordEnforcement(ctx)
-		if jobs.Enforcement.Note(n.log, nil, err); err != nil {
+		if jobs.Enforcement.Note(n.cfg.board, nil, err); err != nil {
 			n.log.Debug("cannot record whether security is enforced; retrying", "err", err)
 		}
 		if now := n.registeredSecurity(); now != told {

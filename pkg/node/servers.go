@@ -40,7 +40,7 @@ func (n *Node) openServers() error {
 	var err error
 	if n.cfg.TraceEndpoint != "" {
 		n.tracer, err = tracing.New(tracing.Config{
-			Endpoint: n.cfg.TraceEndpoint, Sample: n.cfg.TraceSample, Cluster: n.cfg.Cluster, Node: n.ID(), Version: n.cfg.Version, Logger: n.log,
+			Endpoint: n.cfg.TraceEndpoint, Sample: n.cfg.TraceSample, Cluster: n.cfg.Cluster, Node: n.ID(), Version: n.cfg.Version, Logger: n.log, Board: n.cfg.board,
 		})
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func (n *Node) openServers() error {
 		n.onClose("traces", n.tracer.Close)
 	}
 	n.kafka, err = kafka.New(kafka.Options{
-		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer, SessionClock: n.now,
+		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Board: n.cfg.board, Registerer: n.cfg.Registerer, SessionClock: n.now,
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas, Shares: n.broker.Shares(n.delivery, n.shareSettings),
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
@@ -119,7 +119,7 @@ func (n *Node) openForwarder() (err error) {
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(n.cfg.DialForward), Authenticator: n.authenticator(),
-		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
+		Logger: n.log.With("door", "kafka gateway"), Board: n.cfg.board, Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
 			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory, Connections: n.budgets.connections,

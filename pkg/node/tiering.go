@@ -54,7 +54,7 @@ func (n *Node) openTiering() error {
 		objects = n.storeMeter.Wrap(objects)
 	}
 	n.tierStore = tierstore.New(tierstore.Options{
-		Self: n.ID(), ClusterID: n.ClusterID(), Objects: objects, Metadata: n.store, Logger: n.log, Changed: n.reportSoon,
+		Self: n.ID(), ClusterID: n.ClusterID(), Objects: objects, Metadata: n.store, Logger: n.log, Board: n.cfg.board, Changed: n.reportSoon,
 		Address: func() string { _, http := n.advertisedAddrs(); return http },
 	})
 	opts := tiering.Options{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -127,6 +128,7 @@ type Config struct {
 	FS         FS
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	Board      *jobs.Board // set by package node, for its health findings
 }
 
 func (c *Config) setDefaults() {

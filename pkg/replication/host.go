@@ -95,7 +95,7 @@ func Open(cfg Config) (_ *Host, err error) {
 			spend = cfg.Space.Spend
 		}
 		h.wal, err = wal.Open(wal.Options{
-			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
+			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger, Board: cfg.Board,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
 			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge, Spend: spend, Scheduler: h.scheduler,
 		})
@@ -123,7 +123,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		return nil, err
 	}
 	h.net, err = raftnet.New(raftnet.Options{
-		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger,
+		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger, Board: cfg.Board,
 		Registerer: cfg.Registerer, PingInterval: cfg.PingInterval, PingTimeout: cfg.PingTimeout, Healthy: h.Healthy,
 		HeartbeatHold: cfg.HeartbeatTimeout / 2, HeartbeatRepeat: cfg.HeartbeatTimeout / 5,
 		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, AllInboxBytes: cfg.InboxBytes, DataConns: cfg.PeerConnections,

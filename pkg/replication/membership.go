@@ -97,7 +97,7 @@ func (g *Group) moveMembership(ctx context.Context) {
 		return // tend pokes
 	}
 	err := g.take(step, target)
-	if jobs.Membership.Note(g.log, g, err); err != nil {
+	if jobs.Membership.Note(g.host.cfg.Board, g, err); err != nil {
 		if ctx.Err() == nil {
 			g.log.Warn("membership step failed, retrying", "step", step.kind, "of", step.replica, "err", err)
 		}

@@ -152,7 +152,7 @@ func (h *Host) saveHistory(ctx context.Context) {
 		if err != nil && !failing {
 			h.cfg.Logger.Warn("the disk history can't be saved; a rollback may go unnoticed until it can", "err", err)
 		}
-		jobs.StateFile.Note(h.cfg.Logger, h, err)
+		jobs.StateFile.Note(h.cfg.Board, h, err)
 		failing = err != nil
 	}
 }

@@ -179,9 +179,9 @@ func takeSnapshots(ctx context.Context, due []*Group) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			jobs.Snapshot.Begin(g.log, g)
+			jobs.Snapshot.Begin(g.host.cfg.Board, g)
 			err := g.snapshotInBackground()
-			jobs.Snapshot.Note(g.log, g, err)
+			jobs.Snapshot.Note(g.host.cfg.Board, g, err)
 			if err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
 				g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
 			}

@@ -113,12 +113,12 @@ func (g *Gate) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		jobs.DenyFile.Begin(g.opts.Logger, nil)
+		jobs.DenyFile.Begin(g.opts.Board, nil)
 		err := g.readDenyFile()
 		if err != nil && !failed {
 			g.opts.Logger.Error("cannot read the deny file; keeping its previous content", "err", err)
 		}
-		jobs.DenyFile.Note(g.opts.Logger, nil, err)
+		jobs.DenyFile.Note(g.opts.Board, nil, err)
 		failed = err != nil
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pki"
 )
@@ -54,6 +55,7 @@ type Options struct {
 	Registerer prometheus.Registerer // may be nil
 	Now        func() time.Time
 	Logger     *slog.Logger
+	Board      *jobs.Board
 }
 
 // Gate is safe for concurrent use. A nil Gate stands for a node without security: it allows everything.

@@ -53,6 +53,7 @@ type Config struct {
 	AnyAudience bool   // the audience is not checked
 	Claim       string // that names the user; default "sub"
 	CA          string // file of the CAs that verify JWKSURL; default: the system's
+	Board       *jobs.Board
 }
 
 // CheckURL refuses an endpoint whose keys could be forged on the way.
@@ -128,7 +129,7 @@ func (v *Verifier) Run(ctx context.Context) {
 		if err != nil && !failed && ctx.Err() == nil {
 			v.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "do", "check --oauth-jwks-url and --oauth-ca", "err", err)
 		}
-		jobs.TokenKeys.Note(v.log, nil, err)
+		jobs.TokenKeys.Note(v.cfg.Board, nil, err)
 		next := refreshEvery
 		if failed = err != nil; failed {
 			next = retryEvery

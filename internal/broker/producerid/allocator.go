@@ -38,6 +38,7 @@ type Allocator struct {
 	id    identity.Identity // whose reserve it is
 	alloc func(ctx context.Context, n int64) (first int64, err error)
 	log   *slog.Logger
+	board *jobs.Board
 	// rollback identifies the disk's last rollback, and connected reports whether etcd
 	// answers. Either may be nil.
 	rollback  func() uint64
@@ -278,11 +279,11 @@ func (p *Allocator) Replenish(ctx context.Context) {
 		}
 		p.addLocked(first)
 		if err := p.saveLocked(); err != nil {
-			jobs.StateFile.NoteRetry(p.log, p, err, func() error {
+			jobs.StateFile.Report(p.board, p, jobs.Failure{Err: err, Retry: func() error {
 				p.mu.Lock()
 				defer p.mu.Unlock()
 				return p.saveLocked()
-			})
+			}})
 			p.log.Warn("cannot write the producer id reserve", "do", "check the disk; new producers cannot start after a restart without etcd", "err", err)
 		}
 	})
@@ -308,13 +309,14 @@ type Options struct {
 	Identity identity.Identity
 	Store    *cluster.Store
 	Logger   *slog.Logger
+	Board    *jobs.Board
 	// Rollback identifies the last rollback of the data directory; 0: there was none.
 	Rollback func() uint64
 }
 
 // New reads the reserve that the data directory has.
 func New(o Options) *Allocator {
-	p := &Allocator{fs: o.FS, dir: o.DataDir, id: o.Identity, alloc: o.Store.AllocProducerIDs, connected: o.Store.Connected, log: o.Logger, rollback: o.Rollback}
+	p := &Allocator{fs: o.FS, dir: o.DataDir, id: o.Identity, alloc: o.Store.AllocProducerIDs, connected: o.Store.Connected, log: o.Logger, board: o.Board, rollback: o.Rollback}
 	p.load()
 	return p
 }

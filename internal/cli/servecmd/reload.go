@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -28,7 +27,7 @@ func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func(*nod
 	log, level := n.cfg.Logger, n.cfg.LogLevel
 	return func(running *node.Node) (err error) {
 		var pending error
-		defer func() { jobs.Reload.Note(log, nil, cmp.Or(err, pending)) }()
+		defer func() { running.NoteReload(cmp.Or(err, pending)) }()
 		var fresh nodeFlags
 		again := &cobra.Command{Use: cmd.Use}
 		fresh.bind(again.Flags())

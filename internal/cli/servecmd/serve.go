@@ -18,7 +18,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -285,7 +284,6 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 			}
 			cmdutil.Observe(&flags.cfg)
 			flags.cfg.OnDiskFailure = endNow
-			flags.cfg.Logger = jobs.Attach(flags.cfg.Logger) // reloads report to the node's health
 			flags.reload = flags.reloader(cmd, from)
 			flags.cfg.Security.OnBootstrap = func(token string, expires time.Time) {
 				httpAddr, _ := flags.running.HTTPAdvertised() // the node has registered it

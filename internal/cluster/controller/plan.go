@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/invariants"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Change is a decision of the winner.
@@ -30,6 +31,7 @@ type Options struct {
 	Met func() []cluster.Node
 	// StopObstacles returns what depends on a node right now. It may be nil.
 	StopObstacles func(node int32) []health.Obstacle
+	Board         *jobs.Board
 	// Purged reports whether a tiered topic's objects are gone for good. If it is nil, such tombstones stay.
 	Purged func(topicID string, t cluster.Tombstone) bool
 	// Time returns Facts.Reached and Facts.ClusterNow. It may be nil.

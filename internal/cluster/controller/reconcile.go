@@ -73,15 +73,15 @@ type term struct {
 func (t *term) run(ctx context.Context) error {
 	wake, cancel := t.store.SubscribeTo(cluster.Layout | cluster.Reports)
 	defer cancel()
-	defer jobs.Controller.Note(t.logger, t, nil)
-	defer jobs.Blocked.Note(t.logger, t, nil)
+	defer jobs.Controller.Note(t.opts.Board, t, nil)
+	defer jobs.Blocked.Note(t.opts.Board, t, nil)
 	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil && t.valid() {
 		wait, began := forgetInterval, time.Now()
 		if view := t.store.View(); t.ready(view) {
-			jobs.Controller.Begin(t.logger, t)
+			jobs.Controller.Begin(t.opts.Board, t)
 			rev, err := t.round(ctx, view)
-			jobs.Controller.Note(t.logger, t, err)
+			jobs.Controller.Note(t.opts.Board, t, err)
 			switch {
 			case ctx.Err() != nil:
 				return nil
@@ -158,7 +158,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		}
 	}
 	t.blocked = blocked
-	jobs.Blocked.Note(t.logger, t, obstacle)
+	jobs.Blocked.Note(t.opts.Board, t, obstacle)
 	if len(changes) == 0 {
 		return 0, nil
 	}

@@ -100,7 +100,7 @@ func (a *Answerer) Run(ctx context.Context) {
 			err = a.serve(ctx, sock)
 			sock.close()
 		}
-		jobs.Discovery.Note(a.opts.Logger, nil, err)
+		jobs.Discovery.Note(a.opts.Board, nil, err)
 		if err != nil && !told {
 			told = true
 			a.opts.Logger.Warn("cannot respond to discovery, retrying", "group", a.opts.Group, "err", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 )
 
@@ -39,6 +40,7 @@ type Options struct {
 	Secret []byte
 	// Logger and Registerer may be nil.
 	Logger     *slog.Logger
+	Board      *jobs.Board
 	Registerer prometheus.Registerer
 }
 

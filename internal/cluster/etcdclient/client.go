@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -50,6 +51,7 @@ type Options struct {
 	DataDir     string // keeps the endpoints that DNS named last
 	Registerer  prometheus.Registerer
 	Logger      *slog.Logger
+	Board       *jobs.Board
 	Now         func() time.Time
 }
 

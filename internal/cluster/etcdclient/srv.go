@@ -81,7 +81,7 @@ func (c *Client) findEtcdLater(ctx context.Context) {
 		case <-time.After(lookupPause):
 		}
 		found, err := lookUpEtcd(ctx, c.opts.DiscoverySRV)
-		jobs.EtcdLookup.Note(c.opts.Logger, nil, err)
+		jobs.EtcdLookup.Note(c.opts.Board, nil, err)
 		if err != nil {
 			continue
 		}
@@ -122,7 +122,7 @@ func (c *Client) keepEndpoints(kept, found []string) {
 	if err == nil {
 		save := func() error { return vfs.WriteSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), buf) }
 		err = save()
-		jobs.StateFile.NoteRetry(c.opts.Logger, endpointsFile, err, save)
+		jobs.StateFile.Report(c.opts.Board, endpointsFile, jobs.Failure{Err: err, Retry: save})
 	}
 	if err != nil {
 		c.opts.Logger.Warn("cannot save the etcd endpoints; the node will not start while DNS is down", "err", err)

@@ -2,7 +2,6 @@ package etcdmember
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -170,14 +169,14 @@ func TestNeighbourWithTheSamePortsIsHarmless(t *testing.T) {
 	for _, samePeerPort := range []bool{false, true} {
 		o := newOne(t, t.TempDir())
 		o.close(t)
-		if o.cfg.ClientPort, o.cfg.Logger = a.cfg.ClientPort, jobs.Attach(slog.New(slog.DiscardHandler)); samePeerPort {
+		if o.cfg.ClientPort, o.cfg.Board = a.cfg.ClientPort, new(jobs.Board); samePeerPort {
 			o.cfg.PeerPort = a.cfg.PeerPort
 		}
 		o.open(t)
 		o.join(t, a)
 		testwait.True(t, "a harmless problem", func() bool {
-			found := jobs.Problems(o.cfg.Logger)
-			return len(found) == 1 && found[0].Harmless
+			found := o.cfg.Board.Problems()
+			return len(found) == 1 && found[0].Is(jobs.EtcdAddress)
 		})
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -44,6 +45,7 @@ type Config struct {
 	// "-etcd", which no node reads.
 	Prefix string
 	Logger *slog.Logger
+	Board  *jobs.Board
 	// Retired says what operators want: whether this node is to have no member, and the
 	// names of members whose nodes are denied, or decommissioned and hold nothing any more. nil:
 	// nothing. It must not block.

@@ -123,8 +123,8 @@ func (m *Membership) report(err error) {
 	if r, _ := m.Record(); r.Member == "" && errors.As(err, new(addressTaken)) {
 		harmless, err = err, nil
 	}
-	jobs.EtcdAddress.Note(m.log, nil, harmless)
-	jobs.EtcdMembers.Note(m.log, nil, err)
+	jobs.EtcdAddress.Note(m.cfg.Board, nil, harmless)
+	jobs.EtcdMembers.Note(m.cfg.Board, nil, err)
 }
 
 // upkeep does one thing at a time; busy says that there is more to come soon.

@@ -36,8 +36,9 @@ type Condition struct {
 	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
 	// Erasure is nil while its write-ahead log keeps --wal-max-age.
 	Erasure *LateErasure `json:"erasure,omitempty"`
-	// Jobs are its background jobs that keep failing, and its fallback modes.
-	Jobs []jobs.Problem `json:"jobs,omitempty"`
+	// Problems are those on its board. Read them with problems, which also understands earlier versions.
+	Problems []jobs.Problem `json:"problems,omitempty"`
+	released
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
 	// Settings is the newest change of a topic's or the brokers' configuration that it knows.

@@ -93,7 +93,7 @@ func Assess(in Input) Report {
 		frozen, cutOff, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, clocks, wishes, lagging, wiped, rolledBack, splits,
 		etcdAway, etcdFaults, noWinner, disk, unreported, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
 		storeIdentities, storeClone, storeProblems, mirrorProblems, pausedMirrors, unfinishedSwitches, blockedLetters, scarceShares,
-		jobProblems,
+		problems,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -89,6 +90,9 @@ func TestEveryKindIsShownAndDocumented(t *testing.T) {
 		found[m[1]] = true
 	}
 	delete(found, "operation-")
+	for _, k := range jobs.Table {
+		found[k.Name] = true
+	}
 	if len(found) < 20 {
 		t.Fatalf("only %d kinds found in the code: %v", len(found), found)
 	}

@@ -19,7 +19,7 @@ import (
 func (s *Session) discovery() discovery.Options {
 	return discovery.Options{
 		Cluster: s.opts.Cluster, Group: s.opts.Group, Interface: s.opts.Interface, Addr: s.addr, Secret: s.opts.Secret,
-		Logger: s.opts.Logger, Registerer: s.opts.Registerer,
+		Logger: s.opts.Logger, Board: s.opts.Board, Registerer: s.opts.Registerer,
 	}
 }
 

@@ -27,6 +27,7 @@ type Options struct {
 	EtcdGiven                bool   // the node was told where etcd is
 	Secret                   []byte
 	Logger                   *slog.Logger
+	Board                    *jobs.Board
 	Registerer               prometheus.Registerer
 
 	// Secure gets the node its certificate, for the address host. via is the HTTP address of a node
@@ -103,7 +104,7 @@ func (s *Session) enter(ctx context.Context) error {
 	s.lastEtcd = cluster.LastEtcd(vfs.OS, o.DataDir, keys)
 	if s.member, err = etcdmember.Open(etcdmember.Config{
 		FS: vfs.OS, DataDir: o.DataDir, Cluster: o.Cluster, Prefix: o.Prefix, ClientPort: o.EtcdClientPort, PeerPort: o.EtcdPeerPort,
-		Logger: o.Logger, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
+		Logger: o.Logger, Board: o.Board, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
 	}); err != nil {
 		return err
 	}
@@ -226,7 +227,7 @@ func (s *Session) Announce(n Node) {
 	s.node.Store(&n)
 	if s.member != nil {
 		if err := s.member.Identified(n.ClusterID()); err != nil {
-			jobs.StateFile.NoteRetry(s.opts.Logger, s, err, func() error { return s.member.Identified(n.ClusterID()) })
+			jobs.StateFile.Report(s.opts.Board, s, jobs.Failure{Err: err, Retry: func() error { return s.member.Identified(n.ClusterID()) }})
 			s.opts.Logger.Warn("cannot save the cluster membership", "err", err)
 		}
 	}

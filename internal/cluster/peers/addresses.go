@@ -119,7 +119,7 @@ func (p *Directory) Save(at SavedTime) {
 	}
 	addresses, err := json.Marshal(all)
 	if err != nil || string(addresses) == p.written && at == p.saved {
-		jobs.StateFile.Note(p.Logger, p, nil)
+		jobs.StateFile.Note(p.Board, p, nil)
 		return
 	}
 	p.saved = at // on a full disk, the time alone is not retried every second
@@ -127,7 +127,7 @@ func (p *Directory) Save(at SavedTime) {
 	if err == nil {
 		err = vfs.WriteSealed(p.FS, vfs.Join(p.DataDir, peersFile), buf)
 	}
-	jobs.StateFile.Note(p.Logger, p, err)
+	jobs.StateFile.Note(p.Board, p, err)
 	if err != nil {
 		p.Logger.Warn("cannot save the peer addresses", "err", err)
 		return

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -43,6 +44,7 @@ type Options struct {
 	FS      vfs.FS
 	DataDir string
 	Logger  *slog.Logger
+	Board   *jobs.Board
 	// Registration is what this node says of itself.
 	Registration func() cluster.Node
 	// Changed is called when a peer has sent a new registration.

@@ -22,7 +22,7 @@ type drawnID struct {
 // controller's own store becomes the cluster's.
 func (s *Service) establish(ctx context.Context, v *cluster.View) (_ time.Duration, err error) {
 	defer func() { // a store that is in use has its own findings
-		jobs.StoreSetup.NoteWhile(s.opts.Logger, nil, err, func() bool { return s.controls() && !s.inUse(s.opts.Metadata.View()) })
+		jobs.StoreSetup.Report(s.opts.Board, nil, jobs.Failure{Err: err, While: func() bool { return s.controls() && !s.inUse(s.opts.Metadata.View()) }})
 	}()
 	ctx, cancel := context.WithTimeout(ctx, 2*markerTimeout)
 	defer cancel()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/pkg/election"
@@ -20,6 +21,7 @@ type Options struct {
 	Objects   objstore.Store // nil on a node without tiered storage
 	Metadata  *cluster.Store
 	Logger    *slog.Logger
+	Board     *jobs.Board
 	// Address returns where people find the node, for the text of its signs.
 	Address func() string
 	// Changed is called when Registration has a new result. It must not block.

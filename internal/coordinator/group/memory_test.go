@@ -13,7 +13,7 @@ import (
 )
 
 func newBudget(size int64) *budget.Budget {
-	return budget.New("groups", "--flag", size, slog.New(slog.DiscardHandler))
+	return budget.New("groups", "--flag", size, slog.New(slog.DiscardHandler), nil)
 }
 
 // checkMemory compares the running counts with what the machine holds. The random tests call it

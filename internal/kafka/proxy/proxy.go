@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -47,6 +48,7 @@ type Options struct {
 	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
 	Relay      bool
 	Logger     *slog.Logger
+	Board      *jobs.Board
 	Limits     kafka.Limits
 	Registerer prometheus.Registerer // may be nil
 	Tracer     *tracing.Tracer       // of Produce requests; nil: none
@@ -102,7 +104,7 @@ func New(opts Options) (*Gateway, error) {
 	}
 	g.server, err = kafka.New(kafka.Options{
 		Authenticator: g.opts.Authenticator, Quotas: opts.Quotas, HTTPAddr: opts.HTTPAddr,
-		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
+		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Board: opts.Board, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})
 	return g, err

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
@@ -154,6 +155,7 @@ type Options struct {
 	Token, Via string
 	Dial       dial.Func
 	Logger     *slog.Logger
+	Board      *jobs.Board
 	// DenyFile gets the denials of a pending restore. Default: the one in Dir.
 	DenyFile string
 }

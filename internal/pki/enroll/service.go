@@ -148,9 +148,9 @@ func (s *Service) unsecured(v *cluster.View) []int32 {
 func (s *Service) Run(ctx context.Context) {
 	var failing time.Time
 	for {
-		jobs.Certificate.Begin(s.creds.Logger, nil)
+		jobs.Certificate.Begin(s.creds.Board, nil)
 		err := s.upkeep(ctx)
-		jobs.Certificate.Note(s.creds.Logger, nil, err)
+		jobs.Certificate.Note(s.creds.Board, nil, err)
 		switch {
 		case err == nil:
 			failing = time.Time{}

@@ -80,9 +80,9 @@ func (s *scrubber) replica(ctx context.Context, o *replica.LocalPartition) error
 	}
 	q := seglog.DigestRequest{From: at.Start, To: at.HighWatermark, MaxBytes: scrubChunk}
 	for q.From < q.To {
-		jobs.Scrub.Begin(s.log, nil)
+		jobs.Scrub.Begin(s.in.Board, nil)
 		d, start, err := o.Partition.Storage().Digest(q)
-		jobs.Scrub.Note(s.log, nil, nil)
+		jobs.Scrub.Note(s.in.Board, nil, nil)
 		switch {
 		case err != nil:
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
@@ -37,6 +38,7 @@ type Options struct {
 	Ledger    *diskspace.Ledger
 	Scheduler *iosched.Scheduler
 	Logger    *slog.Logger
+	Board     *jobs.Board
 	Now       func() time.Time
 	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.
 	CheckLogs func() error

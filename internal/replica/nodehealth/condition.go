@@ -135,7 +135,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	m.measureStore(&own, now)
 	own.Mirrors = m.MirrorProblems(now)
 	own.Shares = m.ShareProblems()
-	own.Jobs = jobs.Problems(m.Logger)
+	own.SetProblems(m.Board.Problems())
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
 	own.CutOff = m.measureContact(now, !own.NotReady) == health.ContactCutOff

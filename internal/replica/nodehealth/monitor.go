@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
@@ -43,6 +44,7 @@ type Options struct {
 	Changes  *peers.Notifier
 	Watchdog *watchdog.Watchdog
 	Logger   *slog.Logger
+	Board    *jobs.Board
 
 	Tiering    *tiering.Service
 	StoreMeter *tiering.Meter

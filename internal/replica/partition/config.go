@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -43,6 +44,7 @@ type Config struct {
 	OnChange func()
 	Metrics  *Metrics // may be nil
 	Logger   *slog.Logger
+	Board    *jobs.Board
 	// Producers bounds the idempotent producers of all partitions on the node. Nil: no limit.
 	Producers *budget.Budget
 	// Shares does the same for the state of share groups.

@@ -54,9 +54,9 @@ func (m *maintainer) run(ctx context.Context) {
 			}
 		}
 		for _, ext := range append(due, m.group.machine.changes()...) {
-			jobs.Retention.Begin(m.group.logger, m)
+			jobs.Retention.Begin(m.group.cfg.Board, m)
 			err := m.group.opened().Propose(nil, ext).Error()
-			if jobs.Retention.Note(m.group.logger, m, err); err != nil {
+			if jobs.Retention.Note(m.group.cfg.Board, m, err); err != nil {
 				break // leadership is lost; the next leader plans again
 			}
 		}

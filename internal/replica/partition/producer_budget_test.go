@@ -15,7 +15,7 @@ import (
 const producerRoom = 80
 
 func producerBudget(producers int64) *budget.Budget {
-	return budget.New("producers", "--flag", producers*producerBytes, slog.New(slog.DiscardHandler))
+	return budget.New("producers", "--flag", producers*producerBytes, slog.New(slog.DiscardHandler), nil)
 }
 
 // withProducers returns a partition that queues writes. Each of its n producers has written at the

@@ -78,7 +78,7 @@ func TestShareStateIsBounded(t *testing.T) {
 
 func TestNewShareGroupsCountWhileTheyAreQueued(t *testing.T) {
 	r, size := newTransactor(t), (&share.Group{Name: "a"}).Size()
-	b := budget.New("shares", "--flag", 2*size, r.p.logger)
+	b := budget.New("shares", "--flag", 2*size, r.p.logger, nil)
 	r.p.cfg.Shares, r.p.cfg.Level = b, func() int { return featurelevel.ShareGroups }
 	r.apply(command{kind: kindShares, payload: share.Change{Op: share.Initialize, Group: "a", Epoch: share.Epoch{Term: 1}}.Append(nil)}, nil)
 	r.p.group.queue.accept(true)

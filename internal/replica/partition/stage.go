@@ -236,7 +236,7 @@ func closePins(pins []*seglog.Pin) (err error) {
 // log, or the directory is too old. A failure is only reported: nothing depends on the removal.
 func (s *stager) sweep(p *Partition) (removed bool) {
 	removed, err := s.removeUnused(p)
-	jobs.Leftovers.NoteWhile(p.logger, p, err, func() bool { return !p.Closed() })
+	jobs.Leftovers.Report(p.cfg.Board, p, jobs.Failure{Err: err, While: func() bool { return !p.Closed() }})
 	if err != nil {
 		p.logger.Warn("can't remove segments that were fetched to catch up", "err", err)
 	}

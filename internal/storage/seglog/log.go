@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -15,6 +16,7 @@ type Options struct {
 	FS     vfs.FS
 	Dir    string // made if missing; other files in it are left alone
 	Logger *slog.Logger
+	Board  *jobs.Board
 	// Writer is shared by all logs of a node; required.
 	Writer *Writer
 	// SegmentBytes is the length that a segment does not exceed unless one
@@ -73,6 +75,7 @@ type Log struct {
 	dir          string
 	late         atomic.Bool // dir and its parent may be missing, or not durable
 	logger       *slog.Logger
+	board        *jobs.Board
 	w            *Writer
 	segmentBytes int64
 	interval     int64

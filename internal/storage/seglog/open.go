@@ -29,7 +29,7 @@ func Open(opts Options, st State) (*Log, error) {
 	}
 	st = st.withStartMarkers(starts)
 	l := &Log{
-		fs: opts.FS, dir: opts.Dir, logger: opts.Logger, w: opts.Writer, onFatal: opts.OnFatal, onDamage: opts.OnDamage,
+		fs: opts.FS, dir: opts.Dir, logger: opts.Logger, board: opts.Board, w: opts.Writer, onFatal: opts.OnFatal, onDamage: opts.OnDamage,
 		segmentBytes: opts.SegmentBytes, interval: int64(opts.IndexInterval),
 		start: st.Start, next: st.Next, epoch: minEpoch, compacted: st.Compacted, ended: make(chan struct{}),
 		durableSealed: st.sealedEnd(), startMarkers: starts, removed: st.Removed,

@@ -9,7 +9,7 @@ import (
 // removeFile removes a file of an obsolete segment. The node retries after a failure.
 func (l *Log) removeFile(name string) error {
 	if err := removeFile(l.fs, name); err != nil {
-		jobs.SegmentRemoval.NoteRetry(l.logger, name, err, func() error { return l.removeWhileOpen(name) })
+		jobs.SegmentRemoval.Report(l.board, name, jobs.Failure{Err: err, Retry: func() error { return l.removeWhileOpen(name) }})
 		return fmt.Errorf("remove obsolete segment: %w", err)
 	}
 	return nil

@@ -173,7 +173,7 @@ const warnAgain = 10 * time.Minute
 // groups keep.
 func (l *Log) tooSmallLocked(live, credit int64) {
 	if used := l.usedLocked(); used > l.opts.SizeLimit {
-		jobs.WALSize.Note(l.opts.Logger, nil, fmt.Errorf("it has %d of %d bytes", used, l.opts.SizeLimit))
+		jobs.WALSize.Note(l.opts.Board, nil, fmt.Errorf("it has %d of %d bytes", used, l.opts.SizeLimit))
 	}
 	if l.usedLocked() <= l.opts.SizeLimit || time.Since(l.warned) < warnAgain {
 		return

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -22,6 +23,7 @@ type Options struct {
 	Dir      string // made if missing
 	Identity identity.Identity
 	Logger   *slog.Logger // default: none
+	Board    *jobs.Board
 
 	// FileSize is the length of one log file in bytes, a multiple of 4096. A larger
 	// entry gets a larger file. Default 64 MiB. Files of another size that

@@ -1,0 +1,49 @@
+package health
+
+import (
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/jobs"
+)
+
+// released has a node's problems in the fields of versions up to 0.4.0, which know no Condition.Problems.
+type released struct {
+	Jobs []releasedJob `json:"jobs,omitempty"`
+}
+
+type releasedJob struct {
+	What     string `json:"what"`
+	Remedy   string `json:"remedy"`
+	Harmless bool   `json:"harmless,omitempty"`
+	Count    int    `json:"count"`
+	Cause    string `json:"cause"`
+	Seconds  int64  `json:"seconds"`
+}
+
+// SetProblems also sets the fields that earlier versions read.
+func (c *Condition) SetProblems(all []jobs.Problem) {
+	c.Problems = all
+	for _, p := range all {
+		c.Jobs = append(c.Jobs, asJob(p))
+	}
+}
+
+// asJob fills in a row's templates, because earlier versions show a job's text as it is.
+func asJob(p jobs.Problem) releasedJob {
+	cause := p.Cause
+	p.What, p.Cause = strings.TrimSuffix(strings.TrimPrefix(p.What, jobs.JobPrefix), jobs.JobSuffix), ""
+	p.What, p.Remedy = strings.ReplaceAll(p.What, "$NODES", "the node"), strings.ReplaceAll(p.Remedy, "$NODES", "the node")
+	f := new(Input).finding(p)
+	return releasedJob{f.What, f.Do, f.Severity == Info, p.Count, cause, p.Seconds}
+}
+
+// problems returns those of a node of any version. No cause of an earlier one is scoped.
+func (c *Condition) problems() (all []jobs.Problem) {
+	if len(c.Problems) > 0 {
+		return c.Problems
+	}
+	for _, j := range c.Jobs {
+		all = append(all, jobs.Problem{Kind: jobs.Job(jobs.Kind{What: j.What, Remedy: j.Remedy}, j.Harmless), Count: j.Count, Cause: j.Cause, Seconds: j.Seconds})
+	}
+	return all
+}

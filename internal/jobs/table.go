@@ -1,0 +1,92 @@
+package jobs
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	checkDisk = "check the disk, its free space and the permissions in the data directory; the node retries"
+	checkRest = "resolve the other findings, and check the node's log; the node retries"
+	checkEtcd = "check etcd: etcdctl endpoint status; the node retries"
+
+	info, degraded, broken = "info", "degraded", "broken"
+
+	usual = 10 * time.Second // the default grace of jobs and modes
+	slow  = 30 * time.Second // the grace of jobs that wait for others in normal operation
+	brief = 15 * time.Second // the expiry of jobs that retry within seconds
+)
+
+// Table has all rows. docs/operations/troubleshooting.md explains each Name.
+var Table []*Kind
+
+// JobPrefix and JobSuffix surround the sentence of a job or mode.
+const JobPrefix, JobSuffix = "on $NODES, ", "$CASES"
+
+func row(k Kind) *Kind {
+	Table = append(Table, &k)
+	return &k
+}
+
+func job(k Kind) *Kind  { return row(Job(k, false)) }
+func mode(k Kind) *Kind { return row(Job(k, true)) }
+
+// Job completes a row that shares its name with the other background jobs or, if it is harmless, fallback modes.
+func Job(k Kind, harmless bool) Kind {
+	k.Name, k.Severity, k.What, k.Grace = "job-stalled", degraded, JobPrefix+k.What+JobSuffix, cmp.Or(k.Grace, usual)
+	if harmless {
+		k.Name, k.Severity = "fallback-active", info
+	}
+	return k
+}
+
+// Jobs on replicas.
+var (
+	Retention      = job(Kind{What: "retention and other maintenance of partitions are not committed", Remedy: checkRest, Expiry: brief})
+	Deletions      = job(Kind{What: "retention, compaction and the expiry of offsets are paused", Remedy: "correct that cause, or stop the node so that others lead; until then the disks fill", Scoped: true})
+	Compaction     = job(Kind{What: "compaction fails", Remedy: checkDisk, Scoped: true})
+	Snapshot       = job(Kind{What: "snapshots fail, so the write-ahead log grows", Remedy: checkDisk, Expiry: brief})
+	Scrub          = job(Kind{What: "scrubbing is stuck", Remedy: "check the disk and the kernel log (dmesg)", Scoped: true})
+	Repair         = job(Kind{What: "a corrupt segment is not repaired", Remedy: "bring back a node that has an intact copy, or restore a backup"})
+	Replica        = job(Kind{What: "a replica cannot be opened or removed", Remedy: checkDisk, Expiry: brief})
+	Membership     = job(Kind{What: "a raft group cannot change its replicas", Remedy: checkRest, Grace: slow, Expiry: brief})
+	Cleanup        = job(Kind{What: "the files of deleted or moved partitions are not cleaned up", Remedy: checkDisk})
+	SegmentRemoval = job(Kind{What: "obsolete segments stay on the disk", Remedy: checkDisk})
+	Coordinator    = job(Kind{What: "a coordinator cannot load its groups or transactions", Remedy: checkRest})
+	GroupSize      = job(Kind{What: "a group is too large to store", Remedy: "raise max.message.bytes of __consumer_offsets, or reduce the group's members or partitions", Expiry: slow, Scoped: true})
+	Markers        = job(Kind{What: "a transaction cannot end", Remedy: checkRest, Scoped: true})
+)
+
+// Jobs of the node and the cluster.
+var (
+	Loops        = job(Kind{What: "an internal loop is stuck", Remedy: "save the node's log, and restart the node", Scoped: true})
+	Controller   = job(Kind{What: "the controller cannot carry out its decisions", Remedy: checkEtcd})
+	StateFile    = job(Kind{What: "state that a restart needs cannot be saved", Remedy: checkDisk})
+	EtcdAlarm    = job(Kind{What: "etcd refuses changes because of an alarm", Remedy: "for NOSPACE, compact and defragment etcd or raise its quota; for CORRUPT, replace that member; then run: etcdctl alarm disarm", Grace: time.Second, Scoped: true})
+	EtcdMembers  = job(Kind{What: "the members of the embedded etcd cannot be maintained", Remedy: checkRest, Grace: time.Minute, Scoped: true})
+	EtcdCert     = job(Kind{What: "the client certificate for etcd has expired, so the next connection will fail", Remedy: "replace the files of --etcd-cert and --etcd-key; the node needs no restart", Scoped: true})
+	FeatureLevel = job(Kind{What: "the cluster's feature level is too high for the binary", Remedy: "upgrade the node before you restart it", Scoped: true})
+	Certificate  = job(Kind{What: "the node's certificate cannot be kept current", Remedy: "check that etcd and a node with the CA's key are up: raftsman security status", Grace: slow, Scoped: true})
+	Enforcement  = job(Kind{What: "the enforcement of security cannot be recorded", Remedy: checkEtcd, Grace: slow, Scoped: true})
+	DenyFile     = job(Kind{What: "the deny file cannot be read, so its previous content applies", Remedy: "correct the file", Scoped: true})
+	TokenKeys    = job(Kind{What: "the token issuer's keys cannot be fetched, so the known ones apply", Remedy: "check --oauth-jwks-url and --oauth-ca", Grace: slow, Scoped: true})
+	Budget       = job(Kind{What: "requests are refused for lack of memory", Remedy: "raise that budget, or give the node more memory", Expiry: brief, Scoped: true})
+	Connections  = job(Kind{What: "new connections are refused", Remedy: "look for clients that leak connections, or raise the limits of connections and open files", Expiry: brief, Scoped: true})
+)
+
+// Modes and failures that do not degrade the cluster.
+var (
+	Blocked        = mode(Kind{What: "the controller is holding back a change", Remedy: "see the other findings; it continues when that cause ends"})
+	EtcdLookup     = mode(Kind{What: "etcd cannot be looked up in DNS, so the last known endpoints apply", Remedy: "check the SRV records before etcd moves", Scoped: true})
+	EtcdAddress    = mode(Kind{What: "no etcd member can start, because its address is taken", Remedy: "nothing, if nodes share a machine; decommission a lost node that had the address; otherwise free the address, or set --etcd-client-port and --etcd-peer-port", Scoped: true})
+	Discovery      = mode(Kind{What: "nodes that use --discover get no response", Remedy: "check the multicast route, or add nodes with --join", Expiry: brief, Scoped: true})
+	Traces         = mode(Kind{What: "traces are dropped", Remedy: "check the collector at --trace-endpoint", Expiry: 5 * time.Minute, Scoped: true})
+	Reload         = mode(Kind{What: "changed settings are not in effect", Remedy: "correct them and reload again, or restart the node", Scoped: true})
+	Secret         = mode(Kind{What: "a secret cannot be read, so nobody gets a certificate with it", Remedy: "correct the file before nodes or gateways join", Scoped: true})
+	Safeguard      = mode(Kind{What: "a safeguard is off", Remedy: "nothing, if that is intended", Scoped: true})
+	WALSize        = mode(Kind{What: "the write-ahead log exceeds its size limit", Remedy: "if this lasts, raise --wal-size-limit", Expiry: brief, Scoped: true})
+	Leftovers      = mode(Kind{What: "files that are no longer needed stay on the disk", Remedy: checkDisk})
+	StoreSetup     = mode(Kind{What: "tiered storage cannot be set up, so no topic can use it yet", Remedy: "check --tiered-storage, the permission to write to it, and etcd; the controller retries", Scoped: true})
+	UnknownReplica = mode(Kind{What: "a replica is kept although its topic or shard is not in etcd", Remedy: "see the node's log, which names its directory", Scoped: true})
+	SkippedRecords = mode(Kind{What: "a coordinator has skipped unreadable records", Remedy: "check the offsets of that group, or the state of that transaction"})
+)
