@@ -123,6 +123,7 @@ func (p *parser) settings(of field, find func(string) (*config.Def, bool), known
 			p.addf(f.line, "%s cannot be changed while the nodes run: remove it", name)
 		case !managed(name):
 			p.addf(f.line, "%s belongs to a reassignment: remove it", name)
+		case f.value.Kind == yaml.ScalarNode && !f.blank() && config.Unsets(name, f.value.Value): // as if it were not listed
 		default:
 			set[name] = p.setting(f, def)
 		}

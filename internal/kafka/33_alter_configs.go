@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
@@ -33,13 +32,8 @@ func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterC
 		err := cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName))
 		change := ConfigChange{Change: config.Change{Replace: true}}
 		for _, c := range r.Configs {
-			if c.Value == nil {
-				if err == nil {
-					err = Errorf(kerr.InvalidRequest, "Null value not supported for : %s", c.Name)
-				}
-				continue
-			}
-			change.Ops = append(change.Ops, config.Op{Kind: config.Set, Name: c.Name, Value: *c.Value})
+			op, refused := configOp(r.ResourceType, config.Set, c.Name, c.Value)
+			change.Ops, err = append(change.Ops, op), cmp.Or(err, refused)
 		}
 		if err == nil {
 			err = checkConfigNames(change.Ops)

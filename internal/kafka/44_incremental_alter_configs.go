@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -72,14 +71,9 @@ func movesReplicas(op config.Op) bool { return op.Name == config.ReplicationFact
 func configOps(r *kmsg.IncrementalAlterConfigsRequestResource) ([]config.Op, error) {
 	ops := make([]config.Op, 0, len(r.Configs))
 	for _, c := range r.Configs {
-		op := config.Op{Kind: config.OpKind(c.Op), Name: c.Name}
-		switch {
-		case op.Kind < config.Set || op.Kind > config.Subtract:
-			return nil, Errorf(kerr.InvalidRequest, "Unknown operation type %d for configuration %s", c.Op, c.Name)
-		case c.Value != nil:
-			op.Value = *c.Value
-		case op.Kind != config.Delete:
-			return nil, Errorf(kerr.InvalidRequest, "Null value not supported for : %s", c.Name)
+		op, err := configOp(r.ResourceType, config.OpKind(c.Op), c.Name, c.Value)
+		if err != nil {
+			return nil, err
 		}
 		ops = append(ops, op)
 	}

@@ -114,6 +114,24 @@ func (r *resources) add(place int, c ConfigChange) {
 	r.changes, r.at = append(r.changes, c), append(r.at, place)
 }
 
+// configOp reads one operation of a request. Setting a broker configuration to the null that
+// DescribeConfigs returns for it, or to an empty value, deletes it.
+func configOp(resource kmsg.ConfigResourceType, kind config.OpKind, name string, value *string) (config.Op, error) {
+	op := config.Op{Kind: kind, Name: name}
+	if value != nil {
+		op.Value = *value
+	}
+	switch {
+	case kind < config.Set || kind > config.Subtract:
+		return op, Errorf(kerr.InvalidRequest, "Unknown operation type %d for configuration %s", int8(kind), name)
+	case kind == config.Set && resource == kmsg.ConfigResourceTypeBroker && config.Unsets(name, op.Value):
+		op.Kind = config.Delete
+	case value == nil && kind != config.Delete:
+		return op, Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
+	}
+	return op, nil
+}
+
 // checkConfigNames refuses a configuration that is named twice, in a topic's or
 // broker's change.
 func checkConfigNames(ops []config.Op) error {

@@ -69,6 +69,10 @@ func parseAssignments(args []string) (map[string]*string, error) {
 		if name = strings.TrimSpace(name); !ok {
 			return nil, fmt.Errorf("%q: it must be NAME=VALUE", arg)
 		}
+		if config.Unsets(name, typed) {
+			values[name] = nil
+			continue
+		}
 		value, err := config.Plain(name, typed)
 		if err != nil {
 			return nil, err

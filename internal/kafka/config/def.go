@@ -71,6 +71,13 @@ func (d *Def) Check(value string) error {
 	return nil
 }
 
+// Unsets reports whether a value removes a broker configuration. One without a default is read as
+// empty while it is not set, and whatever was read can be written back.
+func Unsets(name, value string) bool {
+	d, ok := brokerDefs[name]
+	return ok && d.Unset && !d.ReadOnly && strings.TrimSpace(value) == ""
+}
+
 func (d *Def) checkLevel(level int) error {
 	if level < d.Level {
 		return invalid("%s needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", d.Name, d.Level)
