@@ -12,9 +12,10 @@ const (
 
 	info, degraded, broken = "info", "degraded", "broken"
 
-	usual = 10 * time.Second // the default grace of jobs and modes
-	slow  = 30 * time.Second // the grace of jobs that wait for others in normal operation
-	brief = 15 * time.Second // the expiry of jobs that retry within seconds
+	retried = 3 * time.Second  // a grace that hides an election, or a failure that the first retries overcome
+	usual   = 10 * time.Second // the default grace of jobs and modes
+	slow    = 30 * time.Second // the grace of jobs that wait for others in normal operation
+	brief   = 15 * time.Second // the expiry of jobs that retry within seconds
 )
 
 // Table has all rows. docs/operations/troubleshooting.md explains each Name.
@@ -90,3 +91,9 @@ var (
 	UnknownReplica = mode(Kind{What: "a replica is kept although its topic or shard is not in etcd", Remedy: "see the node's log, which names its directory", Scoped: true})
 	SkippedRecords = mode(Kind{What: "a coordinator has skipped unreadable records", Remedy: "check the offsets of that group, or the state of that transaction"})
 )
+
+// Status is a node's status key in etcd.
+var Status = row(Kind{
+	Name: "status-not-written", Severity: degraded, Grace: retried, Scoped: true, Released: "status_error",
+	What: "$NODES can't write its status to etcd, so moves and drains wait", Remedy: "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
+})

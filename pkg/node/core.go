@@ -269,7 +269,7 @@ func (n *Node) openServices() (err error) {
 	})
 	n.registrar = registration.New(registration.Options{
 		Self: n.ID(), SessionTTL: c.SessionTTL, Etcd: n.etcd.Client, Store: n.store, Guard: n.guard, Watchdog: n.turns, Logger: n.log,
-		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, OnStatusWrite: n.monitor.NoteStatus,
+		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, Board: c.board,
 	})
 	n.lag = lag.New(lag.Options{
 		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.clock.Now,

@@ -39,8 +39,6 @@ type Condition struct {
 	// Problems are those on its board. Read them with problems, which also understands earlier versions.
 	Problems []jobs.Problem `json:"problems,omitempty"`
 	released
-	// StatusError is why its status can't be written to etcd, which answers.
-	StatusError string `json:"status_error,omitempty"`
 	// Settings is the newest change of a topic's or the brokers' configuration that it knows.
 	Settings cluster.Stamp `json:"settings,omitzero"`
 	// SettingsOutdated is set while it has missed such a change.
@@ -234,18 +232,4 @@ func limitedVolumes(in *Input, graver []Finding) []Finding {
 		What: fmt.Sprintf("on %s the volume is the limit: records wait for slow writes up to %d%% of the time", named(nodes), worst),
 		Do:   "compare its writes and bytes per second (iostat -x 1) with its limits; raise those, add a volume with --wal-dir, or add nodes",
 	}}
-}
-
-// unreported finds nodes whose status does not reach etcd.
-func unreported(in *Input) (found []Finding) {
-	for _, id := range slices.Sorted(maps.Keys(in.Conditions)) {
-		if why := in.Conditions[id].StatusError; why != "" && in.EtcdAway == nil {
-			found = append(found, Finding{
-				Kind: "status-not-written", Severity: Degraded, Nodes: []int32{id}, Keys: []string{fmt.Sprintf("%sstatus/%d", in.Base, id)},
-				What: fmt.Sprintf("node %d can't write its status to etcd, so moves and drains wait: %s", id, why),
-				Do:   "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
-			})
-		}
-	}
-	return found
 }

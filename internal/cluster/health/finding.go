@@ -91,7 +91,7 @@ func Assess(in Input) Report {
 	}
 	for _, check := range []func(*Input) []Finding{
 		frozen, cutOff, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, clocks, wishes, lagging, wiped, rolledBack, splits,
-		etcdAway, etcdFaults, noWinner, disk, unreported, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
+		etcdAway, etcdFaults, noWinner, disk, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
 		storeIdentities, storeClone, storeProblems, mirrorProblems, pausedMirrors, unfinishedSwitches, blockedLetters, scarceShares,
 		problems,
 	} {

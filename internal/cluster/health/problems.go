@@ -15,11 +15,13 @@ import (
 func problems(in *Input) (found []Finding) {
 	var all []jobs.Problem
 	for id, c := range in.Conditions {
-		for _, p := range c.problems() {
+		for _, p := range c.problems(id) {
 			if len(p.Nodes) == 0 {
 				p.Nodes = []int32{id}
 			}
-			all = append(all, p)
+			if !p.Is(jobs.Status) || in.EtcdAway == nil {
+				all = append(all, p)
+			}
 		}
 	}
 	for _, p := range jobs.Merge(all) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/jobs"
@@ -8,7 +9,8 @@ import (
 
 // released has a node's problems in the fields of versions up to 0.4.0, which know no Condition.Problems.
 type released struct {
-	Jobs []releasedJob `json:"jobs,omitempty"`
+	Jobs        []releasedJob `json:"jobs,omitempty"`
+	StatusError string        `json:"status_error,omitempty"`
 }
 
 type releasedJob struct {
@@ -24,7 +26,12 @@ type releasedJob struct {
 func (c *Condition) SetProblems(all []jobs.Problem) {
 	c.Problems = all
 	for _, p := range all {
-		c.Jobs = append(c.Jobs, asJob(p))
+		switch field, _, _ := strings.Cut(p.Released, " "); field {
+		case "status_error":
+			c.StatusError = p.Cause
+		default:
+			c.Jobs = append(c.Jobs, asJob(p))
+		}
 	}
 }
 
@@ -38,12 +45,18 @@ func asJob(p jobs.Problem) releasedJob {
 }
 
 // problems returns those of a node of any version. No cause of an earlier one is scoped.
-func (c *Condition) problems() (all []jobs.Problem) {
+func (c *Condition) problems(node int32) (all []jobs.Problem) {
 	if len(c.Problems) > 0 {
 		return c.Problems
 	}
 	for _, j := range c.Jobs {
 		all = append(all, jobs.Problem{Kind: jobs.Job(jobs.Kind{What: j.What, Remedy: j.Remedy}, j.Harmless), Count: j.Count, Cause: j.Cause, Seconds: j.Seconds})
+	}
+	if c.StatusError != "" {
+		all = append(all, jobs.Problem{Kind: *jobs.Status, Subjects: jobs.Subjects{Key: fmt.Sprint("status/", node)}, Cause: c.StatusError})
+	}
+	for i := range all {
+		all[i].Scoped = false
 	}
 	return all
 }

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -26,6 +27,7 @@ type Options struct {
 	Guard    *Guard
 	Watchdog *watchdog.Watchdog
 	Logger   *slog.Logger
+	Board    *jobs.Board
 
 	// Registration and status are what the node publishes. newest is the revision of the newest
 	// assignment that the status covers.
@@ -37,8 +39,6 @@ type Options struct {
 	Lead func(context.Context, *election.Leadership) error
 	// OnSession is called when a session has begun, and when it has ended.
 	OnSession func(begun bool)
-	// OnStatusWrite gets the result of each write, and says whether a failure began with it.
-	OnStatusWrite func(err error, now time.Time) (began bool)
 }
 
 // Registrar keeps a node registered in etcd, publishes its status and campaigns for it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -201,9 +202,10 @@ func (r *Registrar) noteStatusWrite(ctx context.Context, err error) {
 	if ctx.Err() != nil || !r.Store.Connected() || r.Store.View().Frozen != "" {
 		err = nil
 	}
-	if r.OnStatusWrite(err, time.Now()) {
+	if err != nil && jobs.Status.Last(r.Board, nil).Err == nil {
 		r.Logger.Warn("cannot write the node's status to etcd; moves and drains wait for it", "err", err)
 	}
+	jobs.Status.Report(r.Board, nil, jobs.Failure{Err: err, Subjects: jobs.Subjects{Key: fmt.Sprint("status/", r.Self)}})
 }
 
 func (r *Registrar) writeStatus(ctx context.Context, session *election.Session, s cluster.NodeStatus, pace *statusPace, self cluster.Node, what keys) (err error) {

@@ -44,8 +44,6 @@ type condition struct {
 	down    map[int32]*outage
 	slow    map[int32]int // looks in a row with a slow round trip
 	unheard map[int32]int // looks in a row without a report
-	etcd    error         // why the status was not written
-	since   time.Time     // when that began
 }
 
 // Witnesses say who knows that a node runs.
@@ -181,26 +179,8 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 			own.Lost = append(own.Lost, peer)
 		}
 	}
-	if c.etcd != nil && now.Sub(c.since) >= lostAfter {
-		own.StatusError = detail(c.etcd)
-	}
 	c.own.Store(&own)
 	return own
-}
-
-// noteStatus takes in how a write of the status ended, and says whether a failure began with it.
-func (c *condition) noteStatus(err error, now time.Time) (began bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if began = c.etcd == nil && err != nil; began {
-		c.since = now
-	}
-	c.etcd = err
-	return began
-}
-
-func detail(err error) string {
-	return jobs.Shorten(err.Error(), maxDetail)
 }
 
 // Blocked lists the replicas here that take no records, the gravest first.
@@ -216,7 +196,7 @@ func (m *Monitor) Blocked() (all []health.Blocked) {
 		b, g := health.Blocked{Topic: o.Topic, Partition: o.ID.Index}, o.Partition.Group()
 		switch err := g.Stopped(); {
 		case err != nil:
-			b.Why, b.Detail = health.BlockedStopped, detail(err)
+			b.Why, b.Detail = health.BlockedStopped, jobs.Shorten(err.Error(), maxDetail)
 		case !g.Status().Leading:
 			continue
 		case g.Stalled():

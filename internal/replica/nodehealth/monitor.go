@@ -155,6 +155,3 @@ func (m *Monitor) LagOf(node int32) (behind time.Duration, entries uint64) {
 
 // WitnessesOf says who knows that a node runs which this one does not reach.
 func (m *Monitor) WitnessesOf(node int32) Witnesses { return m.condition.witnesses(node) }
-
-// NoteStatus takes in how a write of the status ended, and says whether a failure began with it.
-func (m *Monitor) NoteStatus(err error, now time.Time) bool { return m.condition.noteStatus(err, now) }
