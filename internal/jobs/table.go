@@ -29,6 +29,17 @@ func row(k Kind) *Kind {
 	return &k
 }
 
+// timed returns the same finding with another grace and expiry.
+func (k Kind) timed(grace, expiry time.Duration) *Kind {
+	k.Grace, k.Expiry = grace, expiry
+	return &k
+}
+
+func (k Kind) unscoped() *Kind {
+	k.Scoped = false
+	return &k
+}
+
 func job(k Kind) *Kind  { return row(Job(k, false)) }
 func mode(k Kind) *Kind { return row(Job(k, true)) }
 
@@ -97,3 +108,60 @@ var Status = row(Kind{
 	Name: "status-not-written", Severity: degraded, Grace: retried, Scoped: true, Released: "status_error",
 	What: "$NODES can't write its status to etcd, so moves and drains wait", Remedy: "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
 })
+
+// Tiered storage. An object's name holds the id of its topic, not the name.
+var (
+	StoreLost = row(Kind{
+		Name: "tiered-object-corrupt", Severity: broken, Scoped: true, Released: "store lost",
+		What:   "$NODES found a missing or corrupt object in tiered storage$LIST",
+		Remedy: "run raftsman cluster verify for the objects and their offsets; restore them from a version or copy of the store, or run the raftsman topic trim that it prints, which destroys these and all earlier records of the partition",
+	})
+	StoreRead = row(Kind{
+		Name: "tiered-reads-failing", Severity: broken, Grace: retried, Scoped: true, Released: "store read",
+		What:   "$NODES cannot read from tiered storage$LIST",
+		Remedy: "check the store, the network to it and the permission to read; consumers of older records retry and keep their offsets",
+	})
+	StoreUpload = row(Kind{
+		Name: "tiered-uploads-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store upload",
+		What:   "$NODES cannot upload to tiered storage$LIST",
+		Remedy: "check the store, its free space and the permission to write; until uploads resume, records stay on the nodes and their disks fill",
+	})
+	StoreDelete = row(Kind{
+		Name: "tiered-deletes-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store delete",
+		What:   "$NODES cannot delete from tiered storage$LIST",
+		Remedy: "check the store, its object locks and the permission to delete; until deletions resume, expired records stay in the store",
+	})
+	StoreEvict = row(Kind{
+		Name: "tiered-evictions-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store evict",
+		What: "$NODES cannot confirm that tiered storage has the uploaded segments$LIST",
+		Remedy: "check that the store exists, the network to it and the permission to read; from feature level 7 the leader uploads lost objects again, " +
+			"and below it you must restore them from a version or copy of the store; until then, the records stay readable on the nodes and their disks fill",
+	})
+	StoreHanging = row(Kind{
+		Name: "tiered-store-hanging", Severity: degraded, Scoped: true, Released: "store hanging",
+		What:   "a request of $NODES to tiered storage makes no progress",
+		Remedy: "check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill",
+	})
+	StoreUnreachable = row(Kind{
+		Name: "tiered-store-unreachable", Severity: degraded, Grace: retried, Scoped: true, Released: "store unreachable",
+		What:   "$NODES cannot reach tiered storage",
+		Remedy: "check that the bucket exists, the network to it and the permission to read; until then, the records that are only in the store cannot be read",
+	})
+	StoreLimited = row(Kind{
+		Name: "tiered-access-limited", Severity: degraded, Scoped: true, Released: "store limited",
+		What:   "a request to tiered storage fails on $NODES and succeeds on other nodes",
+		Remedy: "give all nodes the same credentials, permissions and mount options; until then, the other nodes lead the tiered partitions",
+	})
+	StoreApart = row(Kind{
+		Name: "tiered-store-differs", Severity: degraded, Grace: retried, Scoped: true, Released: "store apart",
+		What: "the nodes use different copies of tiered storage, as seen by $NODES$LIST",
+		Remedy: "give all nodes the same --tiered-storage, --s3-endpoint and mount, copy the objects that only the other store has, and run raftsman cluster verify; " +
+			"removing either store before that destroys the records that were uploaded to it",
+	})
+
+	// These wait for another node's reply to a sign. The second is longer than deletions wait after a normal start.
+	StoreSignMissing = StoreApart.timed(usual, 0)
+	StoreDeletesHeld = StoreDelete.timed(slow, slow)
+	// StorePurge is about deleted topics, which its causes name.
+	StorePurge = StoreDelete.unscoped()
+)

@@ -52,6 +52,7 @@ func (n *Node) openTiering() error {
 	}
 	if n.storeMeter = tiering.NewMeter(); objects != nil {
 		objects = n.storeMeter.Wrap(objects)
+		n.cfg.board.Watch(n.storeMeter.Hanging)
 	}
 	n.tierStore = tierstore.New(tierstore.Options{
 		Self: n.ID(), ClusterID: n.ClusterID(), Objects: objects, Metadata: n.store, Logger: n.log, Board: n.cfg.board, Changed: n.reportSoon,
@@ -62,7 +63,7 @@ func (n *Node) openTiering() error {
 		ProbeOthers: func(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
 			return n.integrity.ProbeOthers(ctx, topic, p)
 		},
-		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Now: n.clock.Now,
+		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Board: n.cfg.board, Now: n.clock.Now,
 	}
 	if objects != nil {
 		opts.Store, opts.Identity, opts.MayDelete = objects, n.tierStore, n.tierStore.MayDelete

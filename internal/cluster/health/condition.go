@@ -59,8 +59,6 @@ type Condition struct {
 	Controller int32 `json:"controller,omitempty"`
 	// EtcdFaults are the etcd members that it does not use.
 	EtcdFaults []EtcdFault `json:"etcd_faults,omitempty"`
-	// Store has one entry for each way in which tiered storage fails.
-	Store []StoreProblem `json:"store,omitempty"`
 	// StoreAccess says whether it can use tiered storage.
 	StoreAccess StoreAccess `json:"store_access,omitempty"`
 	// StoreTrials are the requests to tiered storage that it compares with its peers.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/jobs"
@@ -9,8 +10,9 @@ import (
 
 // released has a node's problems in the fields of versions up to 0.4.0, which know no Condition.Problems.
 type released struct {
-	Jobs        []releasedJob `json:"jobs,omitempty"`
-	StatusError string        `json:"status_error,omitempty"`
+	Jobs        []releasedJob  `json:"jobs,omitempty"`
+	StatusError string         `json:"status_error,omitempty"`
+	Store       []releasedCase `json:"store,omitempty"`
 }
 
 type releasedJob struct {
@@ -22,11 +24,41 @@ type releasedJob struct {
 	Seconds  int64  `json:"seconds"`
 }
 
+// releasedCase is a problem of tiered storage.
+type releasedCase struct {
+	Why        string   `json:"why"`
+	Detail     string   `json:"detail"`
+	Seconds    int64    `json:"seconds"`
+	Partitions []string `json:"partitions,omitempty"`
+	More       int      `json:"more,omitempty"`
+	Peer       int32    `json:"peer,omitempty"` // the node at fault
+}
+
+// appendTo ignores a value of Why that the table lacks.
+func (r releasedCase) appendTo(all []jobs.Problem, field string) []jobs.Problem {
+	i := slices.IndexFunc(jobs.Table, func(k *jobs.Kind) bool { return k.Released == field+" "+r.Why })
+	if i < 0 {
+		return all
+	}
+	p := jobs.Problem{Kind: *jobs.Table[i], Cause: r.Detail, Seconds: r.Seconds, More: r.More}
+	if p.Partitions = r.Partitions; r.Peer != 0 {
+		p.Nodes = []int32{r.Peer}
+	}
+	return append(all, p)
+}
+
 // SetProblems also sets the fields that earlier versions read.
 func (c *Condition) SetProblems(all []jobs.Problem) {
 	c.Problems = all
 	for _, p := range all {
-		switch field, _, _ := strings.Cut(p.Released, " "); field {
+		field, why, _ := strings.Cut(p.Released, " ")
+		r := releasedCase{Why: why, Detail: p.Cause, Seconds: p.Seconds, Partitions: p.Partitions, More: p.More}
+		switch field {
+		case "store":
+			if len(p.Nodes) > 0 {
+				r.Peer = p.Nodes[0]
+			}
+			c.Store = append(c.Store, r)
 		case "status_error":
 			c.StatusError = p.Cause
 		default:
@@ -51,6 +83,9 @@ func (c *Condition) problems(node int32) (all []jobs.Problem) {
 	}
 	for _, j := range c.Jobs {
 		all = append(all, jobs.Problem{Kind: jobs.Job(jobs.Kind{What: j.What, Remedy: j.Remedy}, j.Harmless), Count: j.Count, Cause: j.Cause, Seconds: j.Seconds})
+	}
+	for _, r := range c.Store {
+		all = r.appendTo(all, "store")
 	}
 	if c.StatusError != "" {
 		all = append(all, jobs.Problem{Kind: *jobs.Status, Subjects: jobs.Subjects{Key: fmt.Sprint("status/", node)}, Cause: c.StatusError})

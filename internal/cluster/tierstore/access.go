@@ -83,7 +83,7 @@ func (s *Service) probe(ctx context.Context, v *cluster.View) (time.Duration, er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.probes.end(err != nil, time.Now())
-	if reported := s.reading.id == "" || s.unreachable.err != nil; reported != (err != nil) {
+	if reported := s.reading.id == "" || s.unreachable; reported != (err != nil) {
 		s.watching.signal()
 	}
 	return probeInterval, nil

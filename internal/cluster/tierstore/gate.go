@@ -1,13 +1,16 @@
 package tierstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
 
@@ -16,28 +19,28 @@ const listingLife = 3 * time.Second
 
 // A verdict is what a node has concluded from the signs.
 type verdict struct {
-	claimed string  // the StoreSigns.Claimed for which alone and waived hold
-	alone   bool    // another cluster has had time to reply to a sign
-	waived  bool    // no sign can be written, and deletions are allowed without one
-	apart   failure // the node's store is not the watcher's
-	err     error   // of the last look
+	claimed string // the StoreSigns.Claimed for which alone and waived hold
+	alone   bool   // another cluster has had time to reply to a sign
+	waived  bool   // no sign can be written, and deletions are allowed without one
+	apart   error  // the node's store is not the watcher's
+	err     error  // of the last look
 }
 
 // A gate holds what MayDelete decides from.
 type gate struct {
-	mu                    sync.Mutex
-	verdict               verdict
-	heldSince, lastHeldAt time.Time // of the deletions that have waited since one was allowed
+	mu      sync.Mutex
+	verdict verdict
 
 	turn     turn // guards the fields below
 	listed   listing
 	listedAt time.Time
 }
 
-func (g *gate) set(v verdict) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.verdict = v
+func (s *Service) setVerdict(v verdict) {
+	s.note(jobs.StoreSignMissing, v.apart)
+	s.gate.mu.Lock()
+	defer s.gate.mu.Unlock()
+	s.gate.verdict = v
 }
 
 // MayDelete returns nil if the signs show that no other cluster with this id uses the store. Otherwise it
@@ -51,16 +54,11 @@ func (s *Service) MayDelete(ctx context.Context) error {
 	verdict := g.verdict
 	g.mu.Unlock()
 	err := s.checkSigns(ctx, v.StoreSigns, verdict)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	switch {
-	case !errors.Is(err, tiering.ErrDeletionsHeld), errors.Is(err, tiering.ErrStoreContested):
-		g.lastHeldAt = time.Time{}
-	case time.Since(g.lastHeldAt) > heldFor:
-		g.heldSince, g.lastHeldAt = time.Now(), time.Now()
-	default:
-		g.lastHeldAt = time.Now()
+	var held error
+	if errors.Is(err, tiering.ErrDeletionsHeld) && !errors.Is(err, tiering.ErrStoreContested) {
+		held = fmt.Errorf("deletions wait for the check for clones: %w", cmp.Or(verdict.err, errNoSign))
 	}
+	s.note(jobs.StoreDeletesHeld, held)
 	return err
 }
 
@@ -68,7 +66,7 @@ func (s *Service) checkSigns(ctx context.Context, signs cluster.StoreSigns, verd
 	if signs.Foreign != "" {
 		return tiering.ErrStoreContested
 	}
-	if !verdict.alone && !verdict.waived || verdict.claimed != signs.Claimed || verdict.apart.err != nil {
+	if !verdict.alone && !verdict.waived || verdict.claimed != signs.Claimed || verdict.apart != nil {
 		return tiering.ErrDeletionsHeld
 	}
 	l, err := s.recentSigns(ctx)

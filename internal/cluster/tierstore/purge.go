@@ -54,22 +54,6 @@ func (s *Service) nextPurge(topicID string, t cluster.Tombstone) (wait time.Dura
 	return 0, false
 }
 
-// PurgeFailure returns since when and why this node, as the controller, cannot purge a deleted topic.
-func (s *Service) PurgeFailure() (since time.Time, err error) {
-	if !s.controls() {
-		return since, nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.purging.since, s.purging.err
-}
-
-func (s *Service) notePurge(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.purging.note(err)
-}
-
 // purgeDue makes one pass over each tombstone that is due.
 func (s *Service) purgeDue(ctx context.Context, v *cluster.View) (pause time.Duration, failure error) {
 	defer func() { s.notePurge(failure) }()

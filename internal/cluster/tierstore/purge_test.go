@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 )
@@ -47,7 +48,7 @@ func TestPurgeWorksInBatchesAndStopsWhenFrozen(t *testing.T) {
 			defer r.set("frozen", nil)
 		}
 		pause, err := s.purgeDue(t.Context(), r.metadata.View())
-		if _, failure := s.PurgeFailure(); pause != 0 || !errors.Is(err, want) || failure != nil || store.objects.Load() != left || s.Purged("a", old) != purged {
+		if _, failure := purgeFailure(s); pause != 0 || !errors.Is(err, want) || failure != nil || store.objects.Load() != left || s.Purged("a", old) != purged {
 			t.Fatalf("%v, reported as %v; pause %s, %d objects left, purged %t", err, failure, pause, store.objects.Load(), s.Purged("a", old))
 		}
 	}
@@ -62,6 +63,11 @@ func TestPurgeWorksInBatchesAndStopsWhenFrozen(t *testing.T) {
 	}
 }
 
+func purgeFailure(s *Service) (since time.Time, err error) {
+	f := jobs.StorePurge.Last(s.opts.Board, s)
+	return f.Since, f.Err
+}
+
 func TestPurgeFailureIsReported(t *testing.T) {
 	r := newRig(t)
 	r.set("tiered-storage", cluster.TieredStorage{ID: idA})
@@ -71,13 +77,13 @@ func TestPurgeFailureIsReported(t *testing.T) {
 	store.Set(faulty.Faults{Ops: faulty.List, Down: true, Delay: time.Millisecond})
 	began := time.Now()
 	_ = r.settle(s.purges)
-	first, _ := s.PurgeFailure()
+	first, _ := purgeFailure(s)
 	_ = r.settle(s.purges)
-	if since, err := s.PurgeFailure(); err == nil || !since.Equal(first) || !since.After(began) {
+	if since, err := purgeFailure(s); err == nil || !since.Equal(first) || !since.After(began) {
 		t.Errorf("%v since %v; it began at %v, and was first reported at %v", err, since, began, first)
 	}
 	s.Lead(r.leadership)
-	if _, err := s.PurgeFailure(); err != nil {
+	if _, err := purgeFailure(s); err != nil {
 		t.Errorf("a new term reports %v", err)
 	}
 	store.Heal()

@@ -47,8 +47,7 @@ type Service struct {
 	writeErr error                // why this node, as the controller, could not write the marker
 	purged   map[string]time.Time // when the last complete purge began, by topic id
 
-	purging     failure // of the last pass
-	unreachable failure // the store does not respond, and reading keeps its id
+	unreachable bool // the store does not respond, and reading keeps its id
 
 	probing task
 	doubt   bool // probes are wanted
@@ -68,6 +67,7 @@ func New(o Options) *Service {
 	s.signing = task{step: s.signer.step, wake: make(chan struct{}, 1), followsLayout: true}
 	s.signer.Service, s.signer.turn = s, make(turn, 1)
 	s.gate.turn, s.gate.verdict.err, s.mayPurge = make(turn, 1), errNoMetadata, s.MayDelete
+	o.Board.Watch(s.trials.problems)
 	if o.Objects != nil {
 		s.reading.err = cluster.ErrStorePending
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -80,7 +81,7 @@ func (r *rig) set(key string, value any) {
 func newStore() *faulty.Store { return faulty.Wrap(objstore.Dir(vfs.NewMem(), "/store")) }
 
 func (r *rig) node(id int32, objects objstore.Store) *Service {
-	s := New(Options{Self: id, ClusterID: "c", Objects: objects, Metadata: r.metadata, Logger: slog.New(slog.DiscardHandler), Changed: func() {}})
+	s := New(Options{Self: id, ClusterID: "c", Objects: objects, Metadata: r.metadata, Logger: slog.New(slog.DiscardHandler), Changed: func() {}, Board: new(jobs.Board)})
 	s.opts.Address, s.mayPurge = func() string { return "host" }, func(context.Context) error { return nil }
 	s.Lead(r.leadership)
 	return s

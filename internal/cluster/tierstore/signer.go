@@ -104,7 +104,7 @@ func (s *signer) step(ctx context.Context, _ *cluster.View) (time.Duration, erro
 		if s.verdict.err = s.look(ctx, v, renew); s.verdict.err != nil {
 			s.settled = false
 		}
-		s.gate.set(s.verdict)
+		s.setVerdict(s.verdict)
 		return time.Until(s.lookAt), nil
 	}
 	return signPoll, nil
@@ -115,7 +115,7 @@ func (s *signer) follow(v *cluster.View) {
 	signs := v.StoreSigns
 	if s.loaded.IsZero() {
 		s.loaded, s.inherited = time.Now(), signs.Newest().Token
-		s.gate.set(verdict{})
+		s.setVerdict(verdict{})
 	}
 	if signs.ModRevision == s.known.ModRevision && v.StoreClaim == s.claim {
 		return
@@ -201,11 +201,11 @@ func (s *signer) judge(v *cluster.View, present bool, began time.Time) {
 	// The watcher replaces a sign that it does not see, so one that has lasted is in its store.
 	switch {
 	case w == s.opts.Self, present && (signs.Node == w || time.Since(s.changedAt) >= replyWait):
-		verdict.apart = failure{}
+		verdict.apart = nil
 	case !present && signs.Object != "" && signs.Node == w && s.opts.Metadata.Connected() && v.Frozen == "":
-		verdict.apart.note(fmt.Errorf("%s lacks the object %s, which node %d wrote to %s", s.location(), s.signPrefix()+signs.Object, w, signs.Location))
+		verdict.apart = fmt.Errorf("%s lacks the object %s, which node %d wrote to %s", s.location(), s.signPrefix()+signs.Object, w, signs.Location)
 	}
-	s.settled = present && verdict.alone && verdict.apart.err == nil
+	s.settled = present && verdict.alone && verdict.apart == nil
 }
 
 // draw records a new sign in etcd, and writes it. Recording fails if the view was outdated, so a sign

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
@@ -80,11 +80,13 @@ func (n running) reaches(want error) running {
 	return n
 }
 
-func (n running) reports(why, text string) {
+func (n running) Problems() []jobs.Problem { return n.opts.Board.Problems() }
+
+func (n running) reports(kind *jobs.Kind, text string) {
 	n.r.Helper()
-	patiently.For(n.r, why, func() error {
+	patiently.For(n.r, kind.Name, func() error {
 		_ = n.MayDelete(n.r.Context()) // a deletion waits
-		if all := n.Problems(); len(all) != 1 || all[0].Why != why || !strings.Contains(all[0].Detail, text) {
+		if all := n.Problems(); len(all) != 1 || !all[0].Is(kind) || !strings.Contains(all[0].Cause, text) {
 			return fmt.Errorf("%+v", all)
 		}
 		return nil
@@ -202,7 +204,7 @@ func TestNodeOnACopyOfTheStore(t *testing.T) {
 	other := r.storeWith(idA)
 	r.must(other.Put(t.Context(), "c/signs/"+r.signs().Object, nil))
 	second := r.start(2, other)
-	second.reports(health.StoreApart, "which node 1 wrote")
+	second.reports(jobs.StoreApart, "which node 1 wrote")
 	expect.That(second.MayDelete(t.Context()), first.reaches(nil).Problems()).Is(t, tiering.ErrDeletionsHeld, "[]")
 	first.crash()
 	r.start(1, other).reaches(nil)
@@ -231,7 +233,7 @@ func TestFullStoreIsFreedOnlyFromTheSameAddress(t *testing.T) {
 	c := r.clone(store)
 	second := c.start(1, fullStore{store, 0})
 	c.set("nodes/1", cluster.Node{Node: 1, Incarnation: "i", StoreID: idA, HTTP: "elsewhere"})
-	second.reports(health.StoreDelete, cluster.KeyStoreClaim)
+	second.reports(jobs.StoreDelete, cluster.KeyStoreClaim)
 	expect.That(r.count(store, "c/a/"), n.MayDelete(t.Context())).Is(t, 1, nil)
 }
 
@@ -246,7 +248,7 @@ func TestUnwritableStoreNeedsAClaim(t *testing.T) {
 	n.crash()
 	store.Set(faulty.Faults{Ops: faulty.Write, Down: true})
 	n = r.start(1, store)
-	n.reports(health.StoreDelete, cluster.KeyStoreClaim)
+	n.reports(jobs.StoreDelete, cluster.KeyStoreClaim)
 	expect.That(len(r.signs().Own)).Is(t, 2)
 	r.set(cluster.KeyStoreClaim, r.signs().Newest().Token)
 	patiently.For(t, "deletions", func() error { return n.MayDelete(t.Context()) })
@@ -256,7 +258,7 @@ func TestUnwritableStoreNeedsAClaim(t *testing.T) {
 func TestLostStoreIsReportedAndGetsNoSign(t *testing.T) {
 	r, store, n := original(t)
 	store.Set(faulty.Faults{Down: true})
-	n.reports(health.StoreUnreachable, "read the marker")
+	n.reports(jobs.StoreUnreachable, "read the marker")
 	expect.That(n.MayDelete(t.Context())).Is(t, expect.Error)
 	store.Heal()
 	expect.NoError(t, store.Delete(t.Context(), "c/store"), store.Delete(t.Context(), "c/signs/"+r.signs().Object))

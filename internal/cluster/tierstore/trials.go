@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
 
@@ -37,16 +38,16 @@ type trial struct {
 	wrote time.Time // only the task uses it
 }
 
-// Compare takes this node's problems and its peers' trials. It returns the trials to report, and a problem for
-// each that only other nodes pass. It does not block.
-func (s *Service) Compare(problems []tiering.Problem, peers []health.StoreTrial) (own []health.StoreTrial, worse []health.StoreProblem) {
+// Compare takes this node's problems and its peers' trials. It returns the trials to report, and whether
+// only other nodes pass one of them. It does not block.
+func (s *Service) Compare(problems []tiering.Problem, peers []health.StoreTrial) (own []health.StoreTrial, worse bool) {
 	ts, now := &s.trials, time.Now()
 	used := s.ID() != "" && s.inUse(s.opts.Metadata.View())
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if !used {
 		ts.all = nil
-		return nil, nil
+		return nil, false
 	}
 	wanted := ts.wantedLocked(problems, now)
 	for _, p := range peers {
@@ -67,9 +68,7 @@ func (s *Service) Compare(problems []tiering.Problem, peers []health.StoreTrial)
 			return p.Object == object && (p.Access == health.StoreConfirmed || t.worse && p.Access != health.StoreLacking)
 		})
 		own = append(own, health.StoreTrial{Object: object, Access: access, Asks: fails && wanted[object]})
-		if t.worse {
-			worse = append(worse, t.problem(object, now))
-		}
+		worse = worse || t.worse
 	}
 	ts.all = all
 	return own, worse
@@ -103,12 +102,20 @@ func (ts *trials) wantedLocked(problems []tiering.Problem, now time.Time) map[st
 	return wanted
 }
 
-func (t *trial) problem(object string, now time.Time) health.StoreProblem {
-	what := "read " + object
-	if object == anyWrite {
-		what = "write"
+// problems returns one for each trial that only other nodes pass.
+func (ts *trials) problems() (all []jobs.Problem) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for object, t := range ts.all {
+		what := "read " + object
+		if object == anyWrite {
+			what = "write"
+		}
+		if t.worse && t.err != nil {
+			all = append(all, jobs.Problem{Kind: *jobs.StoreLimited, Cause: fmt.Sprintf("%s: %v", what, t.err), Seconds: int64(time.Since(t.first).Seconds())})
+		}
 	}
-	return health.StoreProblem{Why: health.StoreLimited, Detail: fmt.Sprintf("%.300s: %.500s", what, t.err), Seconds: int64(now.Sub(t.first).Seconds())}
+	return all
 }
 
 func (s *Service) runTrials(ctx context.Context, v *cluster.View) (time.Duration, error) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // pollInterval is how often a node reads a marker that was right the last time.
@@ -81,11 +82,12 @@ func (s *Service) watch(ctx context.Context, v *cluster.View) (time.Duration, er
 	err := s.check(ctx, id)
 	s.mu.Lock()
 	last, writeErr := s.reading, s.writeErr
+	var outage error
 	if last.id != "" && last.id == id && !isMismatch(err) {
-		s.unreachable.note(err)
-	} else {
-		s.unreachable.note(nil)
+		outage = err
 	}
+	s.unreachable = outage != nil
+	s.note(jobs.StoreUnreachable, outage)
 	s.mu.Unlock()
 	switch m, answered := errors.AsType[*mismatch](err); {
 	case err == nil:

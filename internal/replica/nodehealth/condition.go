@@ -130,10 +130,10 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()
 	own.Erasure = m.lateErasure()
 	own.SetSpace(m.Disks.of(m.Self))
-	m.measureStore(&own, now)
+	own.SetProblems(m.Board.Problems())
+	m.measureStore(&own)
 	own.Mirrors = m.MirrorProblems(now)
 	own.Shares = m.ShareProblems()
-	own.SetProblems(m.Board.Problems())
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
 	own.CutOff = m.measureContact(now, !own.NotReady) == health.ContactCutOff

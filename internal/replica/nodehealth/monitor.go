@@ -46,16 +46,11 @@ type Options struct {
 	Logger   *slog.Logger
 	Board    *jobs.Board
 
-	Tiering    *tiering.Service
-	StoreMeter *tiering.Meter
-	// PurgeFailure returns since when and why the objects of deleted topics cannot be removed.
-	PurgeFailure func() (time.Time, error)
-	// StoreProblems returns those that belong to no partition. It must not block.
-	StoreProblems func() []health.StoreProblem
+	Tiering *tiering.Service
 	// ProbeStore is tierstore.Service.Access.
 	ProbeStore func(doubt bool) health.StoreAccess
 	// CompareStore is tierstore.Service.Compare.
-	CompareStore func([]tiering.Problem, []health.StoreTrial) ([]health.StoreTrial, []health.StoreProblem)
+	CompareStore func([]tiering.Problem, []health.StoreTrial) (own []health.StoreTrial, worse bool)
 	// MirrorProblems is called once a second, from one goroutine. It must not block.
 	MirrorProblems func(now time.Time) []health.MirrorProblem
 	// ShareProblems is called in the same way.

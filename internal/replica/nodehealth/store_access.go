@@ -1,13 +1,10 @@
 package nodehealth
 
-import (
-	"time"
-
-	"github.com/raftsman/raftsman/internal/cluster/health"
-)
+import "github.com/raftsman/raftsman/internal/cluster/health"
 
 // measureStore has the store probed while this node's requests fail, or a peer lacks the store.
-func (m *Monitor) measureStore(own *health.Condition, now time.Time) {
+// own has its problems already.
+func (m *Monitor) measureStore(own *health.Condition) {
 	var others []health.StoreTrial
 	problems, doubt := m.Tiering.Problems(), false
 	for _, peer := range m.Peers.Peers() {
@@ -15,9 +12,9 @@ func (m *Monitor) measureStore(own *health.Condition, now time.Time) {
 		others, doubt = append(others, c.StoreTrials...), doubt || c.StoreAccess == health.StoreLacking
 	}
 	trials, worse := m.CompareStore(problems, others)
-	own.Store, own.StoreTrials = append(m.storeProblems(problems, now), worse...), trials
+	own.StoreTrials = trials
 	own.StoreAccess = m.ProbeStore(doubt || len(own.Store)+len(trials) > 0)
-	if len(worse) > 0 {
+	if worse {
 		own.StoreAccess = health.StoreLacking
 	}
 }

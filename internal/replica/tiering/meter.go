@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
@@ -68,16 +69,17 @@ func (m *Meter) Wrap(store objstore.Store) objstore.Store {
 	return &meteredStore{store, m}
 }
 
-// Hanging describes the request that has hung longest, or returns "".
-func (m *Meter) Hanging() (request string, idle time.Duration) {
+// Hanging returns the requests that have made no progress for hangAfter.
+func (m *Meter) Hanging() (all []jobs.Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for r := range m.running {
-		if waited := time.Since(r.waitsSince); !r.waitsSince.IsZero() && waited >= max(idle, hangAfter) {
-			request, idle = fmt.Sprintf("%s %s/%s", r.operation, r.store, r.object), waited
+		if waited := time.Since(r.waitsSince); !r.waitsSince.IsZero() && waited >= hangAfter {
+			request := fmt.Sprintf("%s %s/%s", r.operation, r.store, r.object)
+			all = append(all, jobs.Problem{Kind: *jobs.StoreHanging, Cause: request, Seconds: int64(waited.Seconds())})
 		}
 	}
-	return request, idle
+	return all
 }
 
 type meteredStore struct {

@@ -70,8 +70,8 @@ func TestMeterTellsHangingFromSlow(t *testing.T) {
 			hangs bool
 		}{{10 * time.Minute, false}, {hangAfter, true}, {time.Hour, false}} {
 			time.Sleep(step.after)
-			if request, _ := m.Hanging(); strings.HasSuffix(request, "/bucket/p/a.log") != step.hangs {
-				t.Errorf("after %v more: %q", step.after, request)
+			if all := m.Hanging(); (len(all) == 1 && strings.HasSuffix(all[0].Cause, "/bucket/p/a.log")) != step.hangs {
+				t.Errorf("after %v more: %v", step.after, all)
 			}
 		}
 	})

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
-	"maps"
-	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -31,9 +30,12 @@ type Problem struct {
 	Lost      bool // an object is missing or corrupt; otherwise the store may be unavailable
 	Since     time.Time
 
+	tier   partition.Tier
 	offset int64     // of a read
 	seen   time.Time // the last failure
 }
+
+func (p Problem) Error() string { return p.Err.Error() }
 
 // Object returns the name of the object that the last failure was about, or "".
 func (p Problem) Object() string {
@@ -48,69 +50,61 @@ const (
 	logInterval = 10 * time.Second
 )
 
-type problemKey struct {
-	tier partition.Tier
-	op   Operation
-}
+var kinds = map[Operation]*jobs.Kind{Uploading: jobs.StoreUpload, Reading: jobs.StoreRead, Deleting: jobs.StoreDelete, Evicting: jobs.StoreEvict}
 
+// problems keeps a Problem on the board for each partition and operation that fails.
 type problems struct {
-	logger *slog.Logger
-
-	mu       sync.Mutex
-	all      map[problemKey]Problem
-	loggedAt time.Time
+	self     int32
+	board    *jobs.Board
+	logger   *slog.Logger
+	loggedAt atomic.Int64 // Unix ns
 }
 
 // Problems returns the node's current problems, oldest first.
-func (s *Service) Problems() []Problem {
-	s.problems.sweep()
-	s.problems.mu.Lock()
-	defer s.problems.mu.Unlock()
-	return slices.SortedFunc(maps.Values(s.problems.all), func(a, b Problem) int { return a.Since.Compare(b.Since) })
+func (s *Service) Problems() []Problem { return s.problems.all() }
+
+func (p *problems) all() (all []Problem) {
+	for _, f := range p.board.Failures(jobs.StoreUpload, jobs.StoreRead, jobs.StoreDelete, jobs.StoreEvict) {
+		if known, ours := f.Err.(Problem); ours {
+			known.Since = f.Since
+			all = append(all, known)
+		}
+	}
+	return all
 }
 
 // note records the result of an operation.
 func (p *problems) note(t partition.Tier, op Operation, offset int64, err error) {
-	key, id, now := problemKey{t, op}, t.Identity(), time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if err == nil {
-		delete(p.all, key)
+		kinds[op].Note(p.board, t, nil)
 		return
 	}
-	if p.all == nil {
-		p.all = make(map[problemKey]Problem)
+	id, now := t.Identity(), time.Now()
+	known := Problem{Partition: id, Operation: op, Err: err, Lost: isLost(err) && op != Uploading, tier: t, offset: offset, seen: now}
+	f := jobs.Failure{Err: known, Subjects: jobs.Partition(id.Topic, id.Index), While: known.applies}
+	if known.Lost && op != Evicting { // a failed eviction leaves the records on the nodes
+		f.As = jobs.StoreLost
+	} else if errors.Is(err, ErrOtherCopy) {
+		f.As = jobs.StoreApart
 	}
-	p.all[key] = Problem{id, op, err, isLost(err) && op != Uploading, cmp.Or(p.all[key].Since, now), offset, now}
-	if now.Sub(p.loggedAt) >= logInterval {
-		p.loggedAt = now
-		p.logger.Warn("a request to tiered storage failed", "operation", op, "topic", id.Topic, "partition", id.Index, "problems", len(p.all), "err", err)
+	other, _ := errors.AsType[UnconfirmedError](err)
+	f.Nodes = []int32{cmp.Or(other.Node, p.self)}
+	kinds[op].Report(p.board, t, f)
+	if last := p.loggedAt.Load(); now.Sub(time.Unix(0, last)).Abs() >= logInterval && p.loggedAt.CompareAndSwap(last, now.UnixNano()) {
+		p.logger.Warn("a request to tiered storage failed", "operation", op, "topic", id.Topic, "partition", id.Index, "err", err)
 	}
 }
 
 // served records that the offsets in [first, next) were downloaded.
 func (p *problems) served(t partition.Tier, first, next int64) {
-	key := problemKey{t, Reading}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if known := p.all[key]; !known.Lost || first <= known.offset && known.offset < next {
-		delete(p.all, key)
+	if known, _ := jobs.StoreRead.Last(p.board, t).Err.(Problem); !known.Lost || first <= known.offset && known.offset < next {
+		p.note(t, Reading, 0, nil)
 	}
 }
 
-// sweep drops the problems that no longer apply, and returns the number before.
-func (p *problems) sweep() int {
-	p.mu.Lock()
-	all := maps.Clone(p.all)
-	p.mu.Unlock()
-	for key, known := range all {
-		over := !key.tier.Leading()
-		if idle := time.Since(known.seen); key.op == Reading {
-			over = idle > lossLife || !known.Lost && idle > outageLife || key.tier.Closed() || known.offset < key.tier.State().Start
-		}
-		if over {
-			p.note(key.tier, key.op, 0, nil)
-		}
+func (p Problem) applies() bool {
+	if idle := time.Since(p.seen); p.Operation == Reading {
+		return idle <= lossLife && (p.Lost || idle <= outageLife) && !p.tier.Closed() && p.offset >= p.tier.State().Start
 	}
-	return len(all)
+	return p.tier.Leading()
 }

@@ -3,9 +3,11 @@ package tiering
 import (
 	"context"
 	"io/fs"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 
@@ -32,6 +34,27 @@ func TestProblemsEnd(t *testing.T) {
 			p.note(tier, Reading, 5, errOutage)
 			r.must(r.p.Machine().Close())
 		})
+	})
+}
+
+func TestProblemsBecomeFindings(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		p := &problems{self: 1, board: new(jobs.Board), logger: slog.New(slog.DiscardHandler)}
+		f := func(op Operation, err error, want *jobs.Kind, node int32) {
+			t.Helper()
+			p.note(r.p.Tier(), op, 5, err)
+			defer p.note(r.p.Tier(), op, 5, nil)
+			time.Sleep(want.Grace)
+			got := p.board.Problems()
+			prints(t, 1, want.Name, []int32{node}, 1)(len(got), got[0].Name, got[0].Nodes, len(got[0].Partitions))
+		}
+		f(Uploading, errOutage, jobs.StoreUpload, 1)
+		f(Deleting, errOutage, jobs.StoreDelete, 1)
+		f(Reading, errOutage, jobs.StoreRead, 1)
+		f(Reading, fs.ErrNotExist, jobs.StoreLost, 1)
+		f(Evicting, fs.ErrNotExist, jobs.StoreEvict, 1) // the records are still on the nodes
+		f(Evicting, UnconfirmedError{Node: 3}, jobs.StoreEvict, 3)
+		f(Evicting, ErrOtherCopy, jobs.StoreApart, 1)
 	})
 }
 

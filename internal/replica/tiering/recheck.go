@@ -1,9 +1,6 @@
 package tiering
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 // recheckInterval is longer than a failed chunk stays in the cache.
 const recheckInterval = 2 * leaseMax
@@ -15,14 +12,12 @@ func (r *reader) recheckLosses() {
 		return
 	}
 	r.recheckedAt = time.Now()
-	r.problems.mu.Lock()
-	all := maps.Clone(r.problems.all)
-	r.problems.mu.Unlock()
+	all := r.problems.all()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for key, p := range all {
-		if key.op == Reading && p.Lost && r.cache.count < maxChunks && r.cache.find(key.tier, p.offset, nil) == nil {
-			r.toLocate = append(r.toLocate, r.cache.add(key.tier, p.offset))
+	for _, p := range all {
+		if p.Operation == Reading && p.Lost && r.cache.count < maxChunks && r.cache.find(p.tier, p.offset, nil) == nil {
+			r.toLocate = append(r.toLocate, r.cache.add(p.tier, p.offset))
 		}
 	}
 }

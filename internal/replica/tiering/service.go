@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
@@ -37,6 +39,7 @@ type Options struct {
 	CacheBytes int64
 	Workers    int // partitions that upload or delete at a time; as many again can evict
 	Logger     *slog.Logger
+	Board      *jobs.Board // default: a new one
 	Now        func() time.Time
 
 	// MayDelete must succeed before each deletion from the store. nil allows all.
@@ -113,7 +116,7 @@ func New(o Options) *Service {
 	}
 	s.stopped = make(chan struct{})
 	indexBytes := o.CacheBytes / 8
-	s.reader = newReader(newCatalog(o.Store, o.ClusterID, indexBytes), &problems{logger: o.Logger}, o.CacheBytes-indexBytes, s.signal)
+	s.reader = newReader(newCatalog(o.Store, o.ClusterID, indexBytes), &problems{self: o.Self, board: cmp.Or(o.Board, new(jobs.Board)), logger: o.Logger}, o.CacheBytes-indexBytes, s.signal)
 	return s
 }
 
@@ -162,7 +165,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-sweep:
 			s.recheckLosses()
 			s.dropDeleted()
-			if sweep = nil; s.sweepJobs()+s.sweepCache()+s.problems.sweep() > 0 {
+			if sweep = nil; s.sweepJobs()+s.sweepCache()+len(s.Problems()) > 0 {
 				sweep = time.After(sweepInterval)
 			}
 		}
