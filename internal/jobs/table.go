@@ -165,3 +165,56 @@ var (
 	// StorePurge is about deleted topics, which its causes name.
 	StorePurge = StoreDelete.unscoped()
 )
+
+// Mirrors. The controller reports those without partitions, and a source's errors can name any topic.
+var (
+	MirrorHalted = row(Kind{
+		Name: "mirror-halted", Severity: degraded, Scoped: true, Released: "mirrors halted",
+		What: "mirror $MIRROR has halted in $PARTITIONS",
+		Remedy: "raftsman mirror status $MIRROR shows the reasons; unless the source can be repaired, save the records and copy the partitions again with raftsman mirror recopy $MIRROR --save DIR, " +
+			"which empties them first, or keep their records and lose the source's later ones with raftsman mirror promote $MIRROR --topics TOPIC --force",
+	})
+	MirrorOrphaned = row(Kind{
+		Name: "mirror-orphaned", Severity: degraded, Released: "mirrors orphaned",
+		What:   "topic $TOPIC belongs to no mirror, but is still read-only in $PARTITIONS",
+		Remedy: `delete the topic, which destroys all its records, or make it writable: run etcdctl get $BASEtopics/$TOPIC, and put the whole value back with "mirror":{"state":"promoted"}`,
+	})
+	MirrorAhead = row(Kind{
+		Name: "mirror-orphaned", Severity: degraded, Scoped: true, Released: "mirrors ahead",
+		What: "topic $TOPIC is read-only in $PARTITIONS, after a switch that the metadata of $NODES lacks",
+		Remedy: `check the connection of $NODES to etcd; if etcd was restored from an older copy and this cluster is to be the primary, run etcdctl get $BASEtopics/$TOPIC, ` +
+			`and put the whole value back with "mirror":{"state":"promoted","generation":N} for that generation, which gives up the records that only the other cluster has`,
+	})
+	MirrorStalled = row(Kind{
+		Name: "mirror-stalled", Severity: degraded, Grace: slow, Released: "mirrors stalled",
+		What:   "mirror $MIRROR is stalled with unknown lag in $PARTITIONS",
+		Remedy: "correct that cause on $NODES or at the source; copying resumes automatically",
+	})
+	MirrorUnreachable = row(Kind{
+		Name: "mirror-source-unreachable", Severity: degraded, Grace: slow, Released: "mirrors unreachable",
+		What:   "mirror $MIRROR cannot read its source's topics and groups",
+		Remedy: "check the source, and the network and credentials of $NODES",
+	})
+	MirrorIncomplete = row(Kind{
+		Name: "mirror-incomplete", Severity: degraded, Released: "mirrors incomplete",
+		What:   "mirror $MIRROR cannot copy everything",
+		Remedy: "raftsman mirror status $MIRROR shows each cause and its remedy",
+	})
+	MirrorLagging = row(Kind{
+		Name: "mirror-lagging", Severity: degraded, Unit: "offset", Released: "mirrors lagging",
+		What:   "mirror $MIRROR is $AMOUNT behind in $PARTITIONS",
+		Remedy: "if raftsman mirror status $MIRROR shows that the lag is not falling, check the mirror's --rate, the source's quotas, the network and the disks",
+	})
+	MirrorLate = row(Kind{
+		Name: "mirror-late-records", Severity: degraded, Unit: "offset", Released: "mirrors late",
+		What:   "the source of mirror $MIRROR has $AMOUNT that its promoted topics lack",
+		Remedy: "stop the producers at the source, and copy those records if you need them; to make a raftsman source the standby, run raftsman mirror switch $MIRROR; otherwise, once all topics are promoted, run raftsman mirror delete $MIRROR, which destroys no records",
+	})
+	// The copy equals the source again, so nothing is left to repair.
+	MirrorMissed = row(Kind{
+		Name: "mirror-missed-offsets", Severity: info, Unit: "offset", Released: "mirrors missed",
+		What:   "the source removed $AMOUNT before mirror $MIRROR could copy them, in $PARTITIONS",
+		Remedy: "consumers here never get those records; keep the source's retention longer than the mirror's lag and outages",
+	})
+	MirrorLossStuck = MirrorIncomplete.timed(slow, 0)
+)

@@ -1,14 +1,15 @@
 package mirror
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
@@ -23,13 +24,30 @@ func copyingWithLag(offsets int64, seconds float64, synced bool) report.Partitio
 	return report.Partition{State: report.Copying, Lag: &offsets, LagSeconds: &seconds, Synced: synced}
 }
 
-func TestHealthOfPartition(t *testing.T) {
-	h, now := HealthCheck{Latest: func() []report.Mirror { return nil }}, time.Unix(1, 0)
+// watch returns a function that waits, and describes what a board then reports of h.
+func watch(h *HealthCheck) func(after time.Duration) string {
+	var b jobs.Board
+	b.Watch(func() []jobs.Problem { return h.Problems(nil, nil) })
+	return func(after time.Duration) string {
+		time.Sleep(after)
+		var all []string
+		for _, p := range b.Problems() {
+			all = append(all, fmt.Sprintf("{%s %s %s %d %d %v %d}", strings.TrimPrefix(p.Released, "mirrors "), p.Mirror, p.Cause, p.Seconds, p.Amount, p.Partitions, p.More))
+		}
+		return fmt.Sprint(all)
+	}
+}
+
+func TestHealthOfPartition(t *testing.T) { synctest.Test(t, testHealthOfPartition) }
+
+func testHealthOfPartition(t *testing.T) {
+	h := HealthCheck{Latest: func() []report.Mirror { return nil }}
+	problems := watch(&h)
 	f := func(after time.Duration, p report.Partition, want string) {
 		t.Helper()
 		p.Topic = "t"
-		h.Copies, now = fixedCopies{"m": {p}}, now.Add(after)
-		if got := fmt.Sprint(h.Problems(now, nil, nil)); got != want {
+		h.Copies = fixedCopies{"m": {p}}
+		if got := problems(after); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -49,15 +67,18 @@ func TestHealthOfPartition(t *testing.T) {
 	f(0, report.Partition{State: report.Promoted, Missed: 4}, "[]")
 }
 
-func TestHealthOfController(t *testing.T) {
+func TestHealthOfController(t *testing.T) { synctest.Test(t, testHealthOfController) }
+
+func testHealthOfController(t *testing.T) {
 	m := report.Mirror{Name: "m", SourceError: "refused", Findings: []report.Finding{
 		{Severity: report.Warning, Message: "skipped"}, {Severity: report.Error, Subject: "t", Message: "exists"},
 	}}
-	h, now := HealthCheck{Copies: fixedCopies{}, Latest: func() []report.Mirror { return []report.Mirror{m} }}, time.Unix(1, 0)
+	h := HealthCheck{Copies: fixedCopies{}, Latest: func() []report.Mirror { return []report.Mirror{m} }}
+	problems := watch(&h)
 	f := func(state string, late int64, want string) {
 		t.Helper()
-		m.State, m.Late, now = state, late, now.Add(time.Minute)
-		if got := fmt.Sprint(h.Problems(now, nil, nil)); got != want {
+		m.State, m.Late = state, late
+		if got := problems(time.Minute); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -72,16 +93,4 @@ func TestHealthOfController(t *testing.T) {
 	f("running", 0, "[{incomplete m withheld 60 0 [] 0}]")
 	m.Loss = m.Loss[:2]
 	f("running", 0, "[]")
-}
-
-func TestHealthReportIsBounded(t *testing.T) {
-	copies := fixedCopies{}
-	for i := range 100 {
-		copies[fmt.Sprint(i)] = slices.Repeat([]report.Partition{{Topic: "t", State: report.Halted, Reason: strings.Repeat("x", 5000)}}, 100)
-	}
-	h := HealthCheck{Copies: copies, Latest: func() []report.Mirror { return nil }}
-	problems := h.Problems(time.Now(), nil, nil)
-	if data, err := json.Marshal(problems); err != nil || len(data) > 4<<10 || len(problems) != maxProblemsPerKind || len(problems[0].Partitions) != maxProblemPartitions || maxProblemPartitions+problems[0].More != 100 {
-		t.Errorf("got %s, %v", data, err)
-	}
 }

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"time"
-
-	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/mirror"
 	"github.com/raftsman/raftsman/internal/mirror/copier"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
@@ -23,10 +21,7 @@ func (n *Node) openMirrors() error {
 		Replicas: n.replicas, Broker: n.broker, Copier: n.copier, Coordinators: n.transactions, Logger: n.log, Audit: n.gate.Record,
 		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.clock.Now, Secured: n.cfg.Security.Enabled}),
 	})
-	n.mirrorHealth = mirror.HealthCheck{Copies: n.copier, Latest: n.mirrors.Latest}
+	check := mirror.HealthCheck{Copies: n.copier, Latest: n.mirrors.Latest}
+	n.cfg.board.Watch(func() []jobs.Problem { return check.Problems(n.store.View(), n.replicas.Partitions()) })
 	return n.metrics.Register(mirror.Collector{Copies: n.copier, Latest: n.mirrors.Latest})
-}
-
-func (n *Node) mirrorProblems(now time.Time) []health.MirrorProblem {
-	return n.mirrorHealth.Problems(now, n.store.View(), n.replicas.Partitions())
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ type released struct {
 	Jobs        []releasedJob  `json:"jobs,omitempty"`
 	StatusError string         `json:"status_error,omitempty"`
 	Store       []releasedCase `json:"store,omitempty"`
+	Mirrors     []releasedCase `json:"mirrors,omitempty"`
 }
 
 type releasedJob struct {
@@ -24,9 +26,11 @@ type releasedJob struct {
 	Seconds  int64  `json:"seconds"`
 }
 
-// releasedCase is a problem of tiered storage.
+// releasedCase is a problem of tiered storage or a mirror.
 type releasedCase struct {
 	Why        string   `json:"why"`
+	Subject    string   `json:"subject,omitempty"` // the mirror or topic
+	Offsets    int64    `json:"offsets,omitempty"`
 	Detail     string   `json:"detail"`
 	Seconds    int64    `json:"seconds"`
 	Partitions []string `json:"partitions,omitempty"`
@@ -40,7 +44,10 @@ func (r releasedCase) appendTo(all []jobs.Problem, field string) []jobs.Problem 
 	if i < 0 {
 		return all
 	}
-	p := jobs.Problem{Kind: *jobs.Table[i], Cause: r.Detail, Seconds: r.Seconds, More: r.More}
+	p := jobs.Problem{Kind: *jobs.Table[i], Cause: r.Detail, Seconds: r.Seconds, More: r.More, Amount: r.Offsets}
+	if p.Mirror = r.Subject; strings.Contains(p.What, "$TOPIC") {
+		p.Mirror, p.Topic = "", r.Subject
+	}
 	if p.Partitions = r.Partitions; r.Peer != 0 {
 		p.Nodes = []int32{r.Peer}
 	}
@@ -59,6 +66,9 @@ func (c *Condition) SetProblems(all []jobs.Problem) {
 				r.Peer = p.Nodes[0]
 			}
 			c.Store = append(c.Store, r)
+		case "mirrors":
+			r.Subject, r.Offsets = cmp.Or(p.Mirror, p.Topic), p.Amount
+			c.Mirrors = append(c.Mirrors, r)
 		case "status_error":
 			c.StatusError = p.Cause
 		default:
@@ -86,6 +96,9 @@ func (c *Condition) problems(node int32) (all []jobs.Problem) {
 	}
 	for _, r := range c.Store {
 		all = r.appendTo(all, "store")
+	}
+	for _, r := range c.Mirrors {
+		all = r.appendTo(all, "mirrors")
 	}
 	if c.StatusError != "" {
 		all = append(all, jobs.Problem{Kind: *jobs.Status, Subjects: jobs.Subjects{Key: fmt.Sprint("status/", node)}, Cause: c.StatusError})

@@ -51,9 +51,7 @@ type Options struct {
 	ProbeStore func(doubt bool) health.StoreAccess
 	// CompareStore is tierstore.Service.Compare.
 	CompareStore func([]tiering.Problem, []health.StoreTrial) (own []health.StoreTrial, worse bool)
-	// MirrorProblems is called once a second, from one goroutine. It must not block.
-	MirrorProblems func(now time.Time) []health.MirrorProblem
-	// ShareProblems is called in the same way.
+	// ShareProblems is called once a second. It must not block.
 	ShareProblems func() *health.Shares
 
 	// OnFull and onSlow are called when the disk becomes so, and when that ends.
