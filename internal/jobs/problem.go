@@ -45,6 +45,7 @@ type Subjects struct {
 	Key    string `json:"key,omitempty"` // in etcd, relative to the cluster's base
 
 	Partitions []string `json:"partitions,omitempty"` // topic/partition, the oldest case first
+	Mentions   []string `json:"mentions,omitempty"`   // other topics that the cause names
 	Nodes      []int32  `json:"nodes,omitempty"`      // at fault; by default the reporting node
 }
 

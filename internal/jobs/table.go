@@ -218,3 +218,18 @@ var (
 	})
 	MirrorLossStuck = MirrorIncomplete.timed(slow, 0)
 )
+
+// Share groups.
+var (
+	DeadLetters = row(Kind{
+		Name: "dead-letters-blocked", Severity: degraded, Grace: retried, Unit: "dead letter", Scoped: true, Released: "letters",
+		What:   "share group $GROUP cannot write $AMOUNT, the oldest from $OLDEST",
+		Remedy: "$ADVICE; until then the letters wait, and the group stalls once its window is full",
+	})
+	DeadLettersWithoutEtcd = DeadLetters.unscoped()
+	ShareState             = row(Kind{
+		Name: "share-state-full", Severity: degraded, Unit: "partition", Released: "scarce",
+		What:   "share groups get new records one at a time in $AMOUNT on $NODES, because their state has reached the node's budget or 16 MiB in a shard",
+		Remedy: "raise --max-share-memory, lower share.partition.max.record.locks, or delete unused share groups, which loses their progress",
+	})
+)

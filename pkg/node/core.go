@@ -215,7 +215,7 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, Disks: n.disks, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock, EtcdFaults: n.etcdFaults,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Board: c.board, Readiness: n.readiness, EtcdState: c.etcdState, ShareProblems: n.shareProblems,
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Board: c.board, Readiness: n.readiness, EtcdState: c.etcdState,
 		WALDir: c.WALDir, DataStalled: n.disk.Stalled, Tiering: n.tiering,
 		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		ProbeStore:   n.tierStore.Access,

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/delivery"
 	"github.com/raftsman/raftsman/internal/delivery/deadletter"
@@ -25,7 +24,7 @@ func (n *Node) openShares() (err error) {
 	n.deadLetters, err = deadletter.New(deadletter.Options{
 		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
 		Peers: n.peers, Gate: n.gate,
-		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.clock.Now,
+		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Board: n.cfg.board, Now: n.clock.Now,
 	})
 	return err
 }
@@ -51,8 +50,6 @@ func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config ma
 	spec := kafka.CreateTopicSpec{Name: name, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Config: config, Automatic: true}
 	return n.broker.CreateTopics(ctx, []kafka.CreateTopicSpec{spec})[0].Err
 }
-
-func (n *Node) shareProblems() *health.Shares { return n.deadLetters.Condition() }
 
 func (n *Node) shareReport(p *partition.Partition, g *share.Group) *share.Report {
 	return n.lag.ShareReport(p, g)

@@ -63,8 +63,6 @@ type Condition struct {
 	StoreAccess StoreAccess `json:"store_access,omitempty"`
 	// StoreTrials are the requests to tiered storage that it compares with its peers.
 	StoreTrials []StoreTrial `json:"store_trials,omitempty"`
-	// Shares is nil while share groups have no problem.
-	Shares *Shares `json:"shares,omitempty"`
 }
 
 // Blocked is a replica that takes no records.

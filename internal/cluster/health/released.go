@@ -15,6 +15,19 @@ type released struct {
 	StatusError string         `json:"status_error,omitempty"`
 	Store       []releasedCase `json:"store,omitempty"`
 	Mirrors     []releasedCase `json:"mirrors,omitempty"`
+	Shares      struct {
+		Letters []releasedLetters `json:"letters,omitempty"`
+		Scarce  int64             `json:"scarce,omitempty"`
+	} `json:"shares,omitzero"`
+}
+
+type releasedLetters struct {
+	Group     string `json:"group"`
+	Letters   int64  `json:"letters"`
+	Partition string `json:"partition"`
+	Seconds   int64  `json:"seconds"`
+	Cause     string `json:"cause"`
+	Remedy    string `json:"remedy,omitempty"`
 }
 
 type releasedJob struct {
@@ -69,6 +82,10 @@ func (c *Condition) SetProblems(all []jobs.Problem) {
 		case "mirrors":
 			r.Subject, r.Offsets = cmp.Or(p.Mirror, p.Topic), p.Amount
 			c.Mirrors = append(c.Mirrors, r)
+		case "letters":
+			c.Shares.Letters = append(c.Shares.Letters, releasedLetters{p.Group, p.Amount, p.Partitions[0], p.Seconds, p.Cause, p.Advice})
+		case "scarce":
+			c.Shares.Scarce = p.Amount
 		case "status_error":
 			c.StatusError = p.Cause
 		default:
@@ -99,6 +116,13 @@ func (c *Condition) problems(node int32) (all []jobs.Problem) {
 	}
 	for _, r := range c.Mirrors {
 		all = r.appendTo(all, "mirrors")
+	}
+	for _, l := range c.Shares.Letters {
+		about := jobs.Subjects{Group: l.Group, Partitions: []string{l.Partition}}
+		all = append(all, jobs.Problem{Kind: *jobs.DeadLetters, Subjects: about, Amount: l.Letters, Cause: l.Cause, Advice: l.Remedy, Seconds: l.Seconds})
+	}
+	if c.Shares.Scarce > 0 {
+		all = append(all, jobs.Problem{Kind: *jobs.ShareState, Amount: c.Shares.Scarce})
 	}
 	if c.StatusError != "" {
 		all = append(all, jobs.Problem{Kind: *jobs.Status, Subjects: jobs.Subjects{Key: fmt.Sprint("status/", node)}, Cause: c.StatusError})

@@ -3,21 +3,12 @@ package deadletter
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
-)
-
-const (
-	blockedAfter = 3 * time.Second // outlasts an election
-	maxReported  = 10              // groups
 )
 
 type metrics struct {
@@ -42,52 +33,46 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	return metricset.Register(r, m.written, m.uncopied, m.discarded, m.waiting, m.blocked)
 }
 
-// Condition returns the problems of share groups that the last scan found, or nil.
-func (w *Writer) Condition() *health.Shares { return w.condition.Load() }
-
 // scan resumes the letters of earlier leaders, and updates health and metrics. It reports whether any wait.
 func (w *Writer) scan(ctx context.Context) bool {
-	var waiting int64
-	c := new(health.Shares)
+	var waiting, scarce int64
 	if w.opts.Budget.Used() > 0 {
 		for _, local := range w.opts.Replicas.Partitions() {
 			p := local.Partition
 			if state, _, leading := p.Shares().State(); leading && len(state.Groups) > 0 {
 				if waiting += w.discover(ctx, p); p.Shares().Scarce() {
-					c.Scarce++
+					scarce++
 				}
 			}
 		}
 	}
-	blocked := w.blocked(time.Now())
+	blocked := map[string]bool{}
+	for _, f := range w.opts.Board.Failures(jobs.DeadLetters) {
+		if time.Since(f.Since) >= jobs.DeadLetters.Grace {
+			blocked[f.Group] = true
+		}
+	}
 	w.metrics.waiting.Set(float64(waiting))
 	w.metrics.blocked.Set(float64(len(blocked)))
-	for _, group := range slices.Sorted(maps.Keys(blocked))[:min(len(blocked), maxReported)] {
-		c.Letters = append(c.Letters, blocked[group])
-	}
-	if c.Scarce+len(c.Letters) == 0 {
-		c = nil
-	}
-	w.condition.Store(c)
+	w.scarce.Store(scarce)
 	return waiting > 0
 }
 
-// blocked describes the jobs that keep failing, by group.
-func (w *Writer) blocked(now time.Time) map[string]health.BlockedLetters {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	groups := map[string]health.BlockedLetters{}
-	for _, j := range w.jobs {
-		if j.err == nil || now.Sub(j.failingSince) < blockedAfter {
-			continue
-		}
-		if _, ranges := j.waiting(); len(ranges) > 0 {
-			p, _ := errors.AsType[problem](j.err)
-			groups[j.group] = groups[j.group].Add(health.BlockedLetters{
-				Group: j.group, Letters: count(ranges), Seconds: int64(now.Sub(j.failingSince).Seconds()),
-				Partition: fmt.Sprintf("%s/%d", j.p.Topic(), j.p.Identity().Index), Cause: jobs.Shorten(j.err.Error(), 500), Remedy: p.remedy,
-			})
-		}
+func (w *Writer) scarceProblems() []jobs.Problem {
+	if n := w.scarce.Load(); n > 0 {
+		return []jobs.Problem{{Kind: *jobs.ShareState, Amount: n}}
 	}
-	return groups
+	return nil
+}
+
+// report records the result of an attempt, and returns since when the origin's attempts have failed.
+func (w *Writer) report(o origin, letters int64, err error) (since time.Time) {
+	p, _ := errors.AsType[problem](err)
+	f := jobs.Failure{Err: err, Subjects: jobs.Partition(o.p.Topic(), o.p.Identity().Index), Amount: letters, Advice: p.remedy}
+	f.Group, f.Mentions = o.group, []string{w.opts.Settings(o.group).DeadLetterTopic}
+	f.While = func() bool { _, ranges := o.waiting(); return len(ranges) > 0 }
+	if err != nil && !w.opts.Store.Connected() { // a peer may have named another topic
+		f.As = jobs.DeadLettersWithoutEtcd
+	}
+	return jobs.DeadLetters.Report(w.opts.Board, o, f)
 }

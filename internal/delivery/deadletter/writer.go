@@ -25,9 +25,9 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -62,17 +62,18 @@ type Options struct {
 	DiskFull    func() bool
 	Registerer  prometheus.Registerer
 	Logger      *slog.Logger
+	Board       *jobs.Board
 	Now         func() time.Time
 }
 
 // A Writer writes the dead letters of the partitions that a node leads, and stores those of its peers.
 type Writer struct {
-	opts      Options
-	metrics   metrics
-	condition atomic.Pointer[health.Shares]
-	notified  chan *partition.Partition
-	workers   sync.WaitGroup
-	warned    atomic.Int64 // of denied copies, in Unix ms
+	opts     Options
+	metrics  metrics
+	scarce   atomic.Int64 // partitions without room for more delivery state, at the last scan
+	notified chan *partition.Partition
+	workers  sync.WaitGroup
+	warned   atomic.Int64 // of denied copies, in Unix ms
 
 	reading sync.Mutex // held while records are copied
 	large   sync.Mutex // held while a letter above largeBytes is in memory
@@ -104,9 +105,8 @@ type job struct {
 	origin
 
 	// Writer.mu guards these.
-	err          error // of the last attempt
-	failingSince time.Time
-	retryAt      time.Time // zero while a lane has the job
+	err     error     // of the last attempt
+	retryAt time.Time // zero while a lane has the job
 }
 
 // A lane is a queue of jobs with its own workers. Each topic has one, and another for retries, so that
@@ -129,6 +129,7 @@ func New(opts Options) (*Writer, error) {
 	}
 	opts.Net.HandleWaiting(peers.KindDeadLetters, w.receive)
 	opts.Net.HandleWaiting(peers.KindLetterRoute, w.serveRoute)
+	opts.Board.Watch(w.scarceProblems)
 	return w, w.metrics.register(opts.Registerer)
 }
 
@@ -226,18 +227,17 @@ func (w *Writer) next(key laneKey) (j *job) {
 func (w *Writer) finish(ctx context.Context, j *job, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := time.Now()
-	if j.err == nil {
-		j.failingSince = now
+	_, ranges := j.waiting()
+	if j.err = err; len(ranges) == 0 {
+		err = nil
 	}
-	j.err = err
-	switch _, ranges := j.waiting(); {
+	switch since := w.report(j.origin, count(ranges), err); {
 	case len(ranges) == 0:
 		delete(w.jobs, j.origin)
 	case err == nil:
 		w.enqueueLocked(ctx, j)
 	default:
-		j.retryAt = now.Add(min(now.Sub(j.failingSince)/2, maxPause))
+		j.retryAt = time.Now().Add(min(time.Since(since)/2, maxPause))
 	}
 }
 

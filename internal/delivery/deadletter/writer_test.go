@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/replica/replicatest"
@@ -31,7 +32,7 @@ func TestPeersConfirmOnlyStoredLetters(t *testing.T) {
 
 func TestLanesAreBoundedAndEnd(t *testing.T) {
 	_, p := replicatest.LeadingManager(t)
-	w := Writer{opts: Options{Settings: func(string) share.Settings { return share.Settings{} }}, jobs: map[origin]*job{}, lanes: map[laneKey]*lane{}}
+	w := Writer{opts: Options{Board: new(jobs.Board), Settings: func(string) share.Settings { return share.Settings{} }}, jobs: map[origin]*job{}, lanes: map[laneKey]*lane{}}
 	add := func(err error, retryAt time.Time) *job { // its letters are gone
 		j := &job{origin: origin{p, fmt.Sprint(len(w.jobs))}, err: err, retryAt: retryAt}
 		w.jobs[j.origin] = j
@@ -50,7 +51,7 @@ func TestLanesAreBoundedAndEnd(t *testing.T) {
 	running, later := add(nil, time.Time{}), add(errNoLeader, now.Add(1))
 	w.mu.Unlock()
 	busy := w.retry(t.Context(), now)
-	if w.workers.Wait(); !busy || len(w.lanes)+len(w.blocked(now)) > 0 || !maps.Equal(w.jobs, map[origin]*job{running.origin: running, later.origin: later}) {
+	if w.workers.Wait(); !busy || len(w.lanes)+len(w.opts.Board.Failures(jobs.DeadLetters)) > 0 || !maps.Equal(w.jobs, map[origin]*job{running.origin: running, later.origin: later}) {
 		t.Errorf("left are %v in %v", w.jobs, w.lanes)
 	}
 }

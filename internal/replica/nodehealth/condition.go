@@ -132,7 +132,6 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.SetSpace(m.Disks.of(m.Self))
 	own.SetProblems(m.Board.Problems())
 	m.measureStore(&own)
-	own.Shares = m.ShareProblems()
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
 	own.CutOff = m.measureContact(now, !own.NotReady) == health.ContactCutOff

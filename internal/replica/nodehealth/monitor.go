@@ -51,8 +51,6 @@ type Options struct {
 	ProbeStore func(doubt bool) health.StoreAccess
 	// CompareStore is tierstore.Service.Compare.
 	CompareStore func([]tiering.Problem, []health.StoreTrial) (own []health.StoreTrial, worse bool)
-	// ShareProblems is called once a second. It must not block.
-	ShareProblems func() *health.Shares
 
 	// OnFull and onSlow are called when the disk becomes so, and when that ends.
 	OnFull, OnSlow func(is bool)
