@@ -9,8 +9,8 @@ import (
 )
 
 // PlanResize implements httpapi.Operator.
-func (o *Service) PlanResize(size int32) (health.Resize, error) {
-	return o.input(o.Snapshot()).PlanResize(size, o.Peers.All())
+func (o *Service) PlanResize(size int32, r *health.Reader) (health.Resize, error) {
+	return o.input(o.Snapshot(), r).PlanResize(size, o.Peers.All())
 }
 
 // CreateOps implements httpapi.Operator.

@@ -3,13 +3,13 @@ package admin
 import "github.com/raftsman/raftsman/internal/cluster/health"
 
 // StopObstacles implements httpapi.Operator.
-func (o *Service) StopObstacles(node int32) []health.Obstacle {
-	return o.input(o.Snapshot()).StopObstacles(node)
+func (o *Service) StopObstacles(node int32, r *health.Reader) []health.Obstacle {
+	return o.input(o.Snapshot(), r).StopObstacles(node)
 }
 
 // Startup returns why the cluster cannot rely on this node yet, or nil.
 func (o *Service) Startup() error {
-	in := o.input(o.Snapshot())
+	in := o.input(o.Snapshot(), nil)
 	if own, measured := in.Conditions[o.Self]; measured && own.MoreBlocked > 0 {
 		own.Blocked = o.Monitor.Blocked()
 		in.Conditions[o.Self] = own

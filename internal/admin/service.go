@@ -92,13 +92,12 @@ func (o *Service) snapshot(alive func(node int32) bool) health.Snapshot {
 }
 
 // Health implements httpapi.Operator.
-func (o *Service) Health() health.Report { return o.assess(o.Snapshot()) }
-
-// assess says what is wrong with a snapshot of now.
-func (o *Service) assess(s health.Snapshot) health.Report { return health.Assess(*o.input(s)) }
+func (o *Service) Health(r *health.Reader) health.Report {
+	return health.Assess(*o.input(o.Snapshot(), r))
+}
 
 // input adds this node's own observations to a snapshot.
-func (o *Service) input(s health.Snapshot) *health.Input {
+func (o *Service) input(s health.Snapshot, r *health.Reader) *health.Input {
 	minInSync := map[string]int{}
 	return &health.Input{
 		Cluster: o.Cluster, Self: o.Self, Now: o.Now(), Base: o.Store.Keys().Base(), Endpoints: o.Endpoints(),
@@ -107,7 +106,7 @@ func (o *Service) input(s health.Snapshot) *health.Input {
 			Dir: o.DataDir, Stuck: !o.Host.Healthy(), Full: o.Monitor.Full(), Free: o.Monitor.FreeBytes(),
 			MinFree: o.MinFreeDisk, Slowest: o.watched.slowest(), SlowDir: o.Monitor.SlowDir(),
 		},
-		Snapshot: s, Conditions: o.Monitor.Conditions(),
+		Snapshot: s, Reader: r, Conditions: o.Monitor.Conditions(),
 		MinInSync: func(topic string) int {
 			if _, known := minInSync[topic]; !known {
 				minInSync[topic] = o.Replicas.Settings(s.View, topic).MinInSync
@@ -262,8 +261,9 @@ func (w *watched) slowest() time.Duration {
 // Overview is the cluster as this node sees it.
 func (o *Service) Overview() dashboard.Look {
 	s := o.Snapshot()
+	assess := func(r *health.Reader) health.Report { return health.Assess(*o.input(s, r)) }
 	return dashboard.Look{
 		Name: o.Cluster, ID: o.ID.ClusterID, Etcd: o.Endpoints(), EtcdThere: o.Store.Connected(), Winner: o.Broker.ControllerID(),
-		Health: o.assess(s), Snapshot: s,
+		Health: assess(nil), HealthFor: assess, Snapshot: s,
 	}
 }

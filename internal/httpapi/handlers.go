@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 )
 
@@ -100,13 +99,17 @@ func clusterJSON(w http.ResponseWriter, r *http.Request, opts Options) {
 	var buf bytes.Buffer // whole, so that a failure is a status and not half an object
 	enc := json.NewEncoder(&buf)
 	enc.SetIndent("", "  ")
-	if err := enc.Encode(opts.ClusterJSON()); err != nil {
+	dump := opts.ClusterJSON()
+	if fields, ok := dump.(map[string]any); ok {
+		if reason, ok := fields["frozen"].(string); ok { // it can name a topic's key
+			fields["frozen"] = ReaderOf(r.Context(), opts.Access.Gate).Text(reason, false)
+		}
+	}
+	if err := enc.Encode(dump); err != nil {
 		opts.Logger.Error("can't encode the cluster as JSON", "err", err)
 		text(w, http.StatusInternalServerError, "can't encode the cluster as JSON")
 		return
 	}
-	// The reason for a freeze can name a topic's key.
-	buf = *bytes.NewBufferString(MaskFor(r.Context(), opts.Access.Gate, new(cluster.View)).Text(buf.String()))
 	if nonce := r.Header.Get(discovery.HeaderNonce); nonce != "" && opts.Sign != nil {
 		if signature := opts.Sign(nonce, buf.Bytes()); signature != "" {
 			w.Header().Set(discovery.HeaderSignature, signature)

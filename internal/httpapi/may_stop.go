@@ -19,7 +19,7 @@ type MayStop struct {
 	Ignored []string `json:"ignored,omitempty"` // the permanent obstacles
 }
 
-func mayStop(r *http.Request, opts Options, mask *health.Mask) (any, error) {
+func mayStop(r *http.Request, opts Options, reader *health.Reader) (any, error) {
 	o := opts.Operator
 	id, err := strconv.ParseInt(r.PathValue("id"), 10, 32)
 	if err != nil || !slices.ContainsFunc(o.Snapshot().Nodes, func(n health.Node) bool { return n.Node.Node == int32(id) }) {
@@ -32,8 +32,7 @@ func mayStop(r *http.Request, opts Options, mask *health.Mask) (any, error) {
 	result := MayStop{Node: int32(id), MayStop: true}
 	status, remedy := http.StatusConflict, "wait until the other nodes are up and have caught up: raftsman cluster health"
 	var reasons []string
-	for _, obstacle := range o.StopObstacles(result.Node) {
-		obstacle.What = mask.Text(obstacle.What)
+	for _, obstacle := range o.StopObstacles(result.Node, reader) {
 		if obstacle.Permanent && ignore {
 			result.Ignored = append(result.Ignored, obstacle.What)
 			continue

@@ -25,11 +25,11 @@ type Operator interface {
 	// Snapshot is that, with what the nodes say of each other. It must not block.
 	Snapshot() health.Snapshot
 	// Health says what is wrong. It must not block.
-	Health() health.Report
+	Health(*health.Reader) health.Report
 	// StopObstacles returns what depends on a node right now. It must not block.
-	StopObstacles(node int32) []health.Obstacle
+	StopObstacles(node int32, r *health.Reader) []health.Obstacle
 	// PlanResize returns the rest of a resize, or a *health.ResizeError. It must not block.
-	PlanResize(size int32) (health.Resize, error)
+	PlanResize(size int32, r *health.Reader) (health.Resize, error)
 	// CreateOps submits operations in as few etcd transactions as possible.
 	CreateOps(ctx context.Context, ops []cluster.NewOp) error
 	CancelOp(ctx context.Context, id string) error
@@ -96,25 +96,21 @@ func operator(mux routes, opts Options) {
 			})
 		})
 	}
-	mask := func(r *http.Request) *health.Mask { return MaskFor(r.Context(), opts.Access.Gate, o.View()) }
-	opMask := func(r *http.Request) *health.Mask { return OpMaskFor(r.Context(), opts.Access.Gate, o.View()) }
-	read("/health.json", func(r *http.Request) (any, error) {
-		report := o.Health()
-		report.Findings = mask(r).Findings(report.Findings)
-		return report, nil
-	})
+	reader := func(r *http.Request) *health.Reader { return ReaderOf(r.Context(), opts.Access.Gate) }
+	opReader := func(r *http.Request) *health.Reader { return OpReaderOf(r.Context(), opts.Access.Gate) }
+	read("/health.json", func(r *http.Request) (any, error) { return o.Health(reader(r)), nil })
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
-	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, opts, mask(r)) })
+	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, opts, reader(r)) })
 	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
 	read("/shards", func(*http.Request) (any, error) { return health.Shards(o.View()), nil })
-	read("/ops", func(r *http.Request) (any, error) { return operations(o.View(), opMask(r)), nil })
-	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id"), opMask(r)) })
+	read("/ops", func(r *http.Request) (any, error) { return operations(o.View(), opReader(r)), nil })
+	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id"), opReader(r)) })
 	read("/level", func(*http.Request) (any, error) { return o.View().Levels(false), nil })
 	read("/rebalance", func(*http.Request) (any, error) {
 		return Switch{Paused: &o.View().Rebalance.Paused}, nil
 	})
-	read("/cluster/resize/{size}", func(r *http.Request) (any, error) { return planResize(r, o, mask(r)) })
-	write("POST /cluster/resize/{size}", http.StatusOK, func(r *http.Request) (any, error) { return startResize(r, o, mask(r)) })
+	read("/cluster/resize/{size}", func(r *http.Request) (any, error) { return planResize(r, o, reader(r)) })
+	write("POST /cluster/resize/{size}", http.StatusOK, func(r *http.Request) (any, error) { return startResize(r, o, reader(r)) })
 	write("POST /ops", http.StatusCreated, func(r *http.Request) (any, error) { return create(r, o) })
 	write("POST /ops/{id}/cancel", http.StatusOK, func(r *http.Request) (any, error) { return cancel(r, o) })
 	write("PUT /rebalance", http.StatusOK, func(r *http.Request) (any, error) {
@@ -129,21 +125,21 @@ func operator(mux routes, opts Options) {
 	})
 }
 
-func operations(v *cluster.View, mask *health.Mask) []Operation {
+func operations(v *cluster.View, reader *health.Reader) []Operation {
 	all := make([]Operation, 0, len(v.Ops))
 	for _, id := range health.OpIDs(v.Ops) {
-		id, op := mask.Op(id, v.Ops[id])
+		id, op := reader.Op(id, v.Ops[id])
 		all = append(all, Operation{id, op})
 	}
 	return all
 }
 
-func operation(v *cluster.View, id string, mask *health.Mask) (any, error) {
+func operation(v *cluster.View, id string, reader *health.Reader) (any, error) {
 	op, ok := v.Ops[id]
 	if !ok {
 		return nil, fmt.Errorf("operation %.100q: %w", id, cluster.ErrOpUnknown)
 	}
-	id, op = mask.Op(id, op)
+	id, op = reader.Op(id, op)
 	return Operation{id, op}, nil
 }
 

@@ -45,11 +45,11 @@ func (f *fakeCluster) Snapshot() health.Snapshot {
 	}
 }
 
-func (f *fakeCluster) Health() health.Report {
+func (f *fakeCluster) Health(*health.Reader) health.Report {
 	return health.Report{Cluster: "c", State: health.Degraded, Findings: []health.Finding{{Kind: "node-away", Severity: health.Degraded}}}
 }
 
-func (*fakeCluster) StopObstacles(int32) []health.Obstacle { return nil }
+func (*fakeCluster) StopObstacles(int32, *health.Reader) []health.Obstacle { return nil }
 
 func (f *fakeCluster) CreateOp(_ context.Context, id string, op cluster.Op) error {
 	f.mu.Lock()

@@ -11,25 +11,25 @@ import (
 )
 
 // planResize refuses with 409 if waiting can help, and with 422 if it cannot.
-func planResize(r *http.Request, o Operator, mask *health.Mask) (health.Resize, error) {
+func planResize(r *http.Request, o Operator, reader *health.Reader) (health.Resize, error) {
 	size, err := strconv.ParseInt(r.PathValue("size"), 10, 32)
 	if err != nil || size < 1 {
 		return health.Resize{}, refusal(http.StatusBadRequest, fmt.Sprintf("%.20q is not a number of nodes", r.PathValue("size")), "use 1 or more")
 	}
-	plan, err := o.PlanResize(int32(size))
+	plan, err := o.PlanResize(int32(size), reader)
 	if refused, ok := errors.AsType[*health.ResizeError](err); ok {
 		status := http.StatusConflict
 		if refused.Permanent {
 			status = http.StatusUnprocessableEntity
 		}
-		return plan, refusal(status, mask.Text(refused.What), refused.Remedy)
+		return plan, refusal(status, refused.What, refused.Remedy)
 	}
 	return plan, err
 }
 
 // startResize submits the operations that a resize lacks, and returns the plan with their ids.
-func startResize(r *http.Request, o Operator, mask *health.Mask) (any, error) {
-	plan, err := planResize(r, o, mask)
+func startResize(r *http.Request, o Operator, reader *health.Reader) (any, error) {
+	plan, err := planResize(r, o, reader)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/broker/producerid"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/cluster/tierstore"
@@ -285,7 +286,8 @@ func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds, Board: n.cfg.board,
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
-		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles, Purged: n.tierStore.Purged,
+		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, Purged: n.tierStore.Purged,
+		StopObstacles: func(node int32) []health.Obstacle { return n.admin.StopObstacles(node, nil) },
 	}, n.log)
 }
 

@@ -174,6 +174,23 @@ func (g *Gate) Permits(c *auth.Caller, op auth.Operation, r auth.Resource) bool 
 	return g.ReportOnly() || g.Granted(c, op, r)
 }
 
+// PermitsAll is Permits for every resource of some types, whether or not it exists.
+func (g *Gate) PermitsAll(c *auth.Caller, op auth.Operation, types ...auth.ResourceType) bool {
+	for _, t := range types {
+		// Any name is treated like the wildcard, like the name of some ACL, or like an extension of that.
+		names := []string{auth.Wildcard}
+		if p := g.opts.Policy(); p != nil {
+			for _, a := range p.ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: t, Pattern: auth.AnyPattern}) {
+				names = append(names, a.Name, a.Name+"\xff")
+			}
+		}
+		if slices.ContainsFunc(names, func(name string) bool { return !g.Permits(c, op, auth.Resource{Type: t, Name: name}) }) {
+			return false
+		}
+	}
+	return true
+}
+
 // Authorize decides about a resource that a request names, and records a denial. The error is a
 // *DeniedError.
 func (g *Gate) Authorize(c *auth.Caller, request string, op auth.Operation, r auth.Resource) error {

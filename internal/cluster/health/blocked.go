@@ -56,9 +56,9 @@ func blocked(in *Input) (found []Finding) {
 		}
 		slices.Sort(f.Partitions)
 		f.Nodes, f.Partitions = slices.Compact(f.Nodes), slices.Compact(f.Partitions)
-		f.What = fmt.Sprintf(k.what, some(f.Partitions), named(f.Nodes))
+		f.What = fmt.Sprintf(k.what, in.Reader.some(f.Partitions), named(f.Nodes))
 		if detail != "" {
-			f.What += ": " + detail
+			f.What += ": " + in.Reader.Text(detail, false)
 		}
 		if more > 0 {
 			f.What += fmt.Sprintf(" (%s not listed)", plural(more, "further replica"))
@@ -103,11 +103,11 @@ func fragile(in *Input) (found []Finding) {
 		{single, "%s with one replica (%s): partitions stop while their node is down, and are lost with its disk"},
 	} {
 		if topics := slices.Compact(g.topics); len(topics) > 0 {
-			do := "raftsman topic set " + topics[0] + " --replication-factor 3"
+			do := "raftsman topic set " + in.Reader.name(topics[0]) + " --replication-factor 3"
 			if len(in.Nodes) < 3 {
 				do = "add a third node, and then: " + do
 			}
-			found = append(found, Finding{Kind: "topics-not-redundant", Severity: Info, What: fmt.Sprintf(g.what, plural(len(topics), "topic"), some(topics)), Do: do})
+			found = append(found, Finding{Kind: "topics-not-redundant", Severity: Info, What: fmt.Sprintf(g.what, plural(len(topics), "topic"), in.Reader.some(topics)), Do: do})
 		}
 	}
 	return found

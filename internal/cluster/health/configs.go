@@ -18,9 +18,9 @@ func invalidConfigs(in *Input) []Finding {
 	check := func(rel string, set map[string]string, find func(string) (*config.Def, bool)) {
 		for _, name := range slices.Sorted(maps.Keys(set)) {
 			if d, known := find(name); !known {
-				keys, why = append(keys, in.Base+rel), append(why, fmt.Sprintf("%s: unknown configuration %q", rel, name))
+				keys, why = append(keys, in.Base+rel), append(why, in.Reader.aboutKey(rel, fmt.Sprintf("unknown configuration %q", name)))
 			} else if err := d.Check(set[name]); err != nil {
-				keys, why = append(keys, in.Base+rel), append(why, fmt.Sprintf("%s: %v", rel, err))
+				keys, why = append(keys, in.Base+rel), append(why, in.Reader.aboutKey(rel, err.Error()))
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func invalidConfigs(in *Input) []Finding {
 	return []Finding{{
 		Kind: "config-invalid", Severity: Degraded, Keys: slices.Compact(keys),
 		What: fmt.Sprintf("%s in etcd without effect: %s", plural(len(why), "configuration"), some(why)),
-		Do:   "correct or remove it; " + resumesDeletions + ": etcdctl get " + keys[0],
+		Do:   "correct or remove it; " + resumesDeletions + ": etcdctl get " + in.key(keys[0]),
 	}}
 }
 

@@ -6,16 +6,15 @@
 // log, and the same answer for the same input. They see the cluster as the node
 // does that was asked: a node which is cut off calls the others away.
 //
-// A Mask hides the names that a reader may not describe. Every route applies it to what it takes from here.
+// Sentences are made for Input.Reader, and name only what it may describe.
 //
 // A finding's Kind is for programs and does not change; docs/operations/troubleshooting.md
 // lists all kinds, with their severity and what to do.
 //
 // # Non-obvious
 //
-//   - Text must name a group as group "NAME", and a topic as topic NAME or NAME/0. Elsewhere a Mask
-//     leaves plain words and numbers alone, because the gap would reveal the name. The causes of
-//     mirrors are the exception, since a source words them freely.
+//   - A check passes each name and each free text through the Reader as it makes a sentence. Nothing
+//     searches finished sentences for names.
 //   - An etcd member without a connection is only informational, because scripts rely on "healthy"
 //     while one is stopped.
 package health

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -74,6 +75,7 @@ type Input struct {
 	Conditions map[int32]Condition
 	// MinInSync returns the min.insync.replicas of a topic.
 	MinInSync func(topic string) int
+	Reader    *Reader
 
 	Snapshot
 }
@@ -92,13 +94,24 @@ func Assess(in Input) Report {
 	for _, check := range []func(*Input) []Finding{
 		frozen, cutOff, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, clocks, wishes, lagging, wiped, rolledBack, splits,
 		etcdAway, etcdFaults, noWinner, disk, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
-		storeIdentities, storeClone, pausedMirrors, unfinishedSwitches, problems,
+		storeIdentities, storeClone, problems, pausedMirrors, unfinishedSwitches,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
+	}
+	for i := range r.Findings {
+		f := &r.Findings[i]
+		f.Partitions = slices.DeleteFunc(f.Partitions, in.Reader.hides)
+		f.Keys = slices.DeleteFunc(f.Keys, func(key string) bool { return in.key(key) != key })
 	}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
 	if len(r.Findings) > 0 && r.Findings[0].Severity != Info {
 		r.State = r.Findings[0].Severity
 	}
 	return r
+}
+
+// key returns a whole key of etcd as the reader may see it.
+func (in *Input) key(key string) string {
+	shown, _ := in.Reader.key(strings.TrimPrefix(key, in.Base))
+	return in.Base + shown
 }

@@ -18,7 +18,7 @@ func frozen(in *Input) []Finding {
 	}
 	f := Finding{
 		Kind: "metadata-frozen", Severity: Broken,
-		What: "metadata changes are frozen, produce and fetch continue: " + in.View.Frozen,
+		What: "metadata changes are frozen, produce and fetch continue: " + in.Reader.Text(in.View.Frozen, false),
 		Do:   "bring the right etcd back; if its data is lost, rewrite it from the nodes, which loses the changes that none of them has seen: raftsman cluster restore-metadata (docs/operations/etcd.md)",
 	}
 	if h := in.View.Halt; h != nil {
@@ -84,12 +84,12 @@ func brokenKeys(in *Input) []Finding {
 			do = "inspect and fix the value; " + resumesDeletions
 		}
 		keys = append(keys, in.Base+rel)
-		why = append(why, rel+": "+in.View.Broken[rel])
+		why = append(why, in.Reader.aboutKey(rel, in.View.Broken[rel]))
 	}
 	return []Finding{{
 		Kind: "keys-broken", Severity: Degraded, Keys: keys,
 		What: fmt.Sprintf("%s in etcd with an invalid value, the last valid one stays in use: %s", plural(len(keys), "key"), some(why)),
-		Do:   do + ": etcdctl get " + keys[0],
+		Do:   do + ": etcdctl get " + in.key(keys[0]),
 	}}
 }
 

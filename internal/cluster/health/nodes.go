@@ -51,7 +51,7 @@ func nodesAway(in *Input) (found []Finding) {
 		short := in.without(a.nodes)
 		if len(short.partitions) > 0 {
 			f.Partitions = short.names()
-			f.What += fmt.Sprintf(": %s missing a replica (%s)", short.count(), some(f.Partitions))
+			f.What += fmt.Sprintf(": %s missing a replica (%s)", short.count(), in.Reader.some(f.Partitions))
 		}
 		which := "NODE"
 		if len(a.nodes) == 1 {

@@ -21,12 +21,12 @@ const (
 // operations finds those that did not succeed lately, those that nobody looks
 // at, and those that run.
 func operations(in *Input) (found []Finding) {
-	for _, id := range OpIDs(in.View.Ops) {
-		op := in.View.Ops[id]
+	for _, stored := range OpIDs(in.View.Ops) {
+		id, op := in.Reader.Op(stored, in.View.Ops[stored])
 		f := Finding{Severity: Degraded, Ops: []string{id}, Do: "raftsman ops describe " + suggest.Operand(id)}
 		switch {
 		case op.State == cluster.OpRefused || op.State == cluster.OpFailed:
-			if op.Finished == nil || in.Now.Sub(*op.Finished) > opsLately || repeated(in.View.Ops, op) {
+			if op.Finished == nil || in.Now.Sub(*op.Finished) > opsLately || repeated(in.View.Ops, in.View.Ops[stored]) {
 				continue
 			}
 			f.Kind, f.Since = "operation-"+string(op.State), op.Finished

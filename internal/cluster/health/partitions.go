@@ -35,9 +35,9 @@ func unplaced(in *Input) (found []Finding) {
 		switch {
 		case foreign && !dead:
 			why.add(p, fmt.Sprintf("their assignment belongs to topic id %s, which was never deleted", a.TopicID),
-				fmt.Sprintf("if you can lose that topic's records: etcdctl del %sassignments/%s", in.Base, p.TP()))
+				fmt.Sprintf("if you can lose that topic's records: etcdctl del %sassignments/%s", in.Base, in.Reader.name(p.TP().String())))
 		case exceeds != nil:
-			why.add(p, exceeds.Error(), "add nodes, or delete the topic, which destroys the records of all its partitions: raftsman topic delete "+p.Topic)
+			why.add(p, exceeds.Error(), "add nodes, or delete the topic, which destroys the records of all its partitions: raftsman topic delete "+in.Reader.name(p.Topic))
 		case need > up:
 			why.add(p, fmt.Sprintf("%d replicas need as many nodes with room, and a majority of them up; %d %s up", need, up, isAre(up)),
 				"start or add nodes (raftsman node list); or create the topic again with fewer replicas, which destroys the records of all its partitions")
@@ -49,7 +49,7 @@ func unplaced(in *Input) (found []Finding) {
 	for _, g := range why {
 		found = append(found, Finding{
 			Kind: "partitions-unplaced", Severity: Broken, Partitions: g.names(), Do: g.do,
-			What: fmt.Sprintf("%s without replicas (%s): %s", g.count(), some(g.names()), g.cause),
+			What: fmt.Sprintf("%s without replicas (%s): %s", g.count(), in.Reader.some(g.names()), g.cause),
 		})
 	}
 	return found
@@ -86,14 +86,14 @@ func leaderless(in *Input) (found []Finding) {
 		found = append(found, Finding{
 			Kind: "partitions-without-majority", Severity: Broken, Partitions: g.names(), Nodes: g.nodes,
 			Since: in.since(g.nodes),
-			What:  fmt.Sprintf("%s without a majority (%s): %s", g.count(), some(g.names()), g.cause),
+			What:  fmt.Sprintf("%s without a majority (%s): %s", g.count(), in.Reader.some(g.names()), g.cause),
 			Do:    g.do,
 		})
 	}
 	for _, g := range headless {
 		found = append(found, Finding{
 			Kind: "partitions-without-leader", Severity: Broken, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s without a leader (%s), though a majority of the replicas on %s responds", g.count(), some(g.names()), named(g.nodes)),
+			What: fmt.Sprintf("%s without a leader (%s), though a majority of the replicas on %s responds", g.count(), in.Reader.some(g.names()), named(g.nodes)),
 			Do:   "wait a few seconds for an election; if it persists, check the logs of these nodes",
 		})
 	}
@@ -118,7 +118,7 @@ func lagging(in *Input) (found []Finding) {
 	for _, g := range behind {
 		found = append(found, Finding{
 			Kind: "partitions-under-replicated", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s under-replicated (%s): the replicas on %s are catching up", g.count(), some(g.names()), named(g.nodes)),
+			What: fmt.Sprintf("%s under-replicated (%s): the replicas on %s are catching up", g.count(), in.Reader.some(g.names()), named(g.nodes)),
 			Do: fmt.Sprintf("wait; raftsman partition list --node %d --problems shows how many are left; if that does not fall, check that node's disk, network and log",
 				g.nodes[0]),
 		})
@@ -126,14 +126,14 @@ func lagging(in *Input) (found []Finding) {
 	for _, g := range unreached {
 		found = append(found, Finding{
 			Kind: "partitions-under-replicated", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s under-replicated (%s): a link between %s fails", g.count(), some(g.names()), named(g.nodes)),
+			What: fmt.Sprintf("%s under-replicated (%s): a link between %s fails", g.count(), in.Reader.some(g.names()), named(g.nodes)),
 			Do:   "check the network and DNS between these nodes",
 		})
 	}
 	for _, g := range moving {
 		found = append(found, Finding{
 			Kind: "partitions-moving", Severity: Info, Partitions: g.names(),
-			What: fmt.Sprintf("%s moving to other replicas (%s)", g.count(), some(g.names())),
+			What: fmt.Sprintf("%s moving to other replicas (%s)", g.count(), in.Reader.some(g.names())),
 			Do:   "nothing; raftsman ops list shows the operations",
 		})
 	}
@@ -151,7 +151,7 @@ func wiped(in *Input) (found []Finding) {
 	for _, g := range gone {
 		found = append(found, Finding{
 			Kind: "replicas-wiped", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s lost a replica (%s): %s came back with an empty data directory", g.count(), some(g.names()), named(g.nodes)),
+			What: fmt.Sprintf("%s lost a replica (%s): %s came back with an empty data directory", g.count(), in.Reader.some(g.names()), named(g.nodes)),
 			Do:   "wait: the controller gives them new replicas there, which are filled from the leaders",
 		})
 	}
@@ -183,7 +183,7 @@ func rolledBack(in *Input) (found []Finding) {
 	for _, g := range old {
 		found = append(found, Finding{
 			Kind: "replicas-rolled-back", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s missing a replica (%s): the data directory of %s was rolled back to an older copy", g.count(), some(g.names()), named(g.nodes)),
+			What: fmt.Sprintf("%s missing a replica (%s): the data directory of %s was rolled back to an older copy", g.count(), in.Reader.some(g.names()), named(g.nodes)),
 			Do:   g.do,
 		})
 	}

@@ -27,7 +27,10 @@ func problems(in *Input) (found []Finding) {
 			}
 		}
 	}
-	for _, p := range jobs.Merge(all) {
+	all = jobs.Merge(all)
+	row := func(p jobs.Problem) int { return slices.IndexFunc(jobs.Table, p.Is) }
+	slices.SortStableFunc(all, func(a, b jobs.Problem) int { return row(a) - row(b) })
+	for _, p := range all {
 		found = append(found, in.finding(p))
 	}
 	return found
@@ -36,22 +39,23 @@ func problems(in *Input) (found []Finding) {
 func (in *Input) finding(p jobs.Problem) Finding {
 	f := Finding{Kind: p.Name, Severity: Severity(p.Severity), Nodes: slices.Sorted(slices.Values(p.Nodes))}
 	f.Partitions = slices.Compact(slices.Sorted(slices.Values(p.Partitions)))
+	scoped := p.Scoped && in.Reader.seesGroup(p.Group) && in.Reader.sees(p.Topic) && !slices.ContainsFunc(slices.Concat(p.Partitions, p.Mentions), in.Reader.hides)
 	var cases, partitions, list, oldest string
 	if p.Count > len(f.Nodes) {
 		cases = fmt.Sprintf(" (%d cases)", p.Count)
 	}
 	if shown := min(len(f.Partitions), examples); shown > 0 {
-		partitions, oldest = some(f.Partitions[:shown]), p.Partitions[0]
+		partitions, oldest = in.Reader.some(f.Partitions[:shown]), in.Reader.name(p.Partitions[0])
 		if more := len(f.Partitions) - shown + p.More; more > 0 {
 			partitions += fmt.Sprintf(", … %d more", more)
 		}
 		list = " (" + partitions + ")"
 	}
 	r := strings.NewReplacer("$NODES", named(f.Nodes), "$CASES", cases, "$PARTITIONS", partitions, "$LIST", list, "$OLDEST", oldest,
-		"$TOPIC", p.Topic, "$GROUP", strconv.Quote(p.Group), "$MIRROR", p.Mirror, "$AMOUNT", plural(int(p.Amount), p.Unit),
-		"$ADVICE", cmp.Or(p.Advice, "correct that cause"), "$BASE", in.Base)
+		"$TOPIC", in.Reader.name(p.Topic), "$GROUP", in.Reader.Text(strconv.Quote(p.Group), in.Reader.seesGroup(p.Group)), "$MIRROR", p.Mirror, "$AMOUNT", plural(int(p.Amount), p.Unit),
+		"$ADVICE", cmp.Or(in.Reader.Text(p.Advice, scoped), "correct that cause"), "$BASE", in.Base)
 	if f.What, f.Do = r.Replace(p.What), r.Replace(p.Remedy); p.Cause != "" {
-		f.What += ": " + p.Cause
+		f.What += ": " + in.Reader.Text(p.Cause, scoped)
 	}
 	if p.Key != "" {
 		f.Keys = []string{in.Base + p.Key}

@@ -116,7 +116,7 @@ func (in *Input) checkShrink(size int32, desired map[int32]string) error {
 		return &ResizeError{Obstacle{fmt.Sprintf("no node with an id up to %d is in service", size), true}, "choose a larger size: raftsman node list shows the ids"}
 	case len(tooWide) > 0:
 		return &ResizeError{
-			Obstacle{fmt.Sprintf("the replication factor of %s exceeds the %s that would remain in service", some(slices.Compact(tooWide)), plural(remaining, "node")), true},
+			Obstacle{fmt.Sprintf("the replication factor of %s exceeds the %s that would remain in service", in.Reader.some(slices.Compact(tooWide)), plural(remaining, "node")), true},
 			fmt.Sprintf("keep %d nodes that are not drained, or first run: raftsman topic set TOPIC --replication-factor %d", need, remaining),
 		}
 	case ready < need:
@@ -125,7 +125,7 @@ func (in *Input) checkShrink(size int32, desired map[int32]string) error {
 			"start the nodes that are down, and free space on full ones: raftsman node list",
 		}
 	case len(stuck.partitions) > 0:
-		return &ResizeError{Obstacle{What: fmt.Sprintf("%s cannot move without a majority (%s)", stuck.count(), some(stuck.names()))}, "start the nodes that are down: raftsman cluster health"}
+		return &ResizeError{Obstacle{What: fmt.Sprintf("%s cannot move without a majority (%s)", stuck.count(), in.Reader.some(stuck.names()))}, "start the nodes that are down: raftsman cluster health"}
 	}
 	return nil
 }

@@ -21,11 +21,11 @@ func splits(in *Input) (found []Finding) {
 		for _, m := range split.Partitions {
 			f.Partitions = append(f.Partitions, m.TP().String())
 		}
-		f.What = fmt.Sprintf("shard %d is taking %s over from %s (%s)", shard, plural(len(f.Partitions), "partition"), split.Origin(), some(f.Partitions))
+		f.What = fmt.Sprintf("shard %d is taking %s over from %s (%s)", shard, plural(len(f.Partitions), "partition"), in.Reader.Text(split.Origin(), false), in.Reader.some(f.Partitions))
 		if in.Now.Sub(split.At) > splitLate {
 			f.Kind, f.Severity = "shard-split-stuck", Degraded
 			f.What += "; until that ends, these raft groups are not repaired or moved"
-			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost" + recoverRemedy + " " + f.Partitions[0]
+			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost" + recoverRemedy + " " + in.Reader.name(f.Partitions[0])
 		}
 		found = append(found, f)
 	}

@@ -52,7 +52,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 	}
 	for i, g := range slices.Concat(temporary, permanent) {
 		g.partitions = slices.Compact(g.partitions)
-		found = append(found, Obstacle{fmt.Sprintf("%s would take no records (%s): %s", g.count(), some(g.names()), g.cause), i >= len(temporary)})
+		found = append(found, Obstacle{fmt.Sprintf("%s would take no records (%s): %s", g.count(), in.Reader.some(g.names()), g.cause), i >= len(temporary)})
 	}
 	if voters := in.etcdVoters(); slices.Contains(voters, node) {
 		left, need := connected(voters, broken, func(id int32) bool { return !gone[id] && in.etcdReady(id) }), len(voters)/2+1
@@ -159,7 +159,7 @@ func racks(in *Input) (found []Finding) {
 			}
 		}
 		if names := g.names(); len(names) > 0 {
-			add(fmt.Sprintf("%s (%s)", g.count(), some(names)),
+			add(fmt.Sprintf("%s (%s)", g.count(), in.Reader.some(names)),
 				"wait for the balancer, or use raftsman partition move; use an odd number of replicas, and no min.insync.replicas above their majority", names)
 		}
 		if voters := in.etcdVoters(); fails(voters, len(voters)/2+1) {

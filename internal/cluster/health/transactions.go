@@ -28,8 +28,8 @@ func transactions(in *Input) (found []Finding) {
 		name := fmt.Sprintf("%s/%d", t.Topic, t.Partition)
 		found = append(found, Finding{
 			Kind: "transaction-old", Severity: Degraded, Nodes: []int32{id}, Partitions: []string{name},
-			What: fmt.Sprintf("a transaction of producer %d has been open in %s for %d minutes, and read_committed consumers wait for it", t.Producer, name, t.Seconds/60),
-			Do:   "find its id with raftsman txn list --topic " + t.Topic + "; if its producer is gone, abort it, which loses its records and offsets: raftsman txn abort ID",
+			What: fmt.Sprintf("a transaction of producer %d has been open in %s for %d minutes, and read_committed consumers wait for it", t.Producer, in.Reader.name(name), t.Seconds/60),
+			Do:   "find its id with raftsman txn list --topic " + in.Reader.name(t.Topic) + "; if its producer is gone, abort it, which loses its records and offsets: raftsman txn abort ID",
 		})
 	}
 	return found

@@ -64,8 +64,10 @@ func TestPurgeWorksInBatchesAndStopsWhenFrozen(t *testing.T) {
 }
 
 func purgeFailure(s *Service) (since time.Time, err error) {
-	f := jobs.StorePurge.Last(s.opts.Board, s)
-	return f.Since, f.Err
+	if all := s.opts.Board.Failures(jobs.StorePurge); len(all) > 0 {
+		return all[0].Since, all[0].Err
+	}
+	return since, nil
 }
 
 func TestPurgeFailureIsReported(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -77,6 +78,7 @@ type Dashboard struct {
 	ownFigures Figures
 	ownAt      time.Time
 
+	shown   atomic.Pointer[Look] // of the newest state
 	hub     hub
 	history history
 
@@ -230,6 +232,7 @@ func (d *Dashboard) listen(tracks map[int32]*track, results []heard) {
 
 // state is what is shown now.
 func (d *Dashboard) state(look Look, tracks map[int32]*track) items {
+	d.shown.Store(&look)
 	seen := [][]Win{d.opts.Winners()}
 	for _, t := range tracks {
 		if n := len(t.samples); n > 0 {

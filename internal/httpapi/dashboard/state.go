@@ -27,6 +27,8 @@ type Look struct {
 	EtcdThere bool  // etcd answers this node
 	Winner    int32 // 0: none that answers
 	Health    health.Report
+	// HealthFor assesses the same snapshot for a viewer from whom names are hidden.
+	HealthFor func(*health.Reader) health.Report
 	health.Snapshot
 }
 

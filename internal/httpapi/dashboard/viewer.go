@@ -10,7 +10,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
@@ -69,11 +68,11 @@ func (d *Dashboard) authorized(path string, next http.HandlerFunc) http.HandlerF
 type viewer struct {
 	gate   *access.Gate
 	caller auth.Caller
-	view   func() *cluster.View
+	shown  func() *Look
 }
 
 func (d *Dashboard) viewer(ctx context.Context) *viewer {
-	return &viewer{d.opts.Gate, auth.CallerOf(ctx), d.opts.View}
+	return &viewer{d.opts.Gate, auth.CallerOf(ctx), d.shown.Load}
 }
 
 func (v *viewer) sees(op auth.Operation, r auth.Resource) bool {
@@ -95,10 +94,7 @@ func (v *viewer) filter() func(items) items {
 
 func (v *viewer) items(all items) items {
 	visible := make(items, len(all))
-	var mask *health.Mask
-	if !v.gate.Super(&v.caller) {
-		mask = health.NewMask(v.view(), func(r auth.Resource) bool { return v.sees(auth.Describe, r) })
-	}
+	reader := health.NewReader(v.gate, v.caller)
 	for key, value := range all {
 		kind, rest, _ := strings.Cut(key, "/")
 		topic, _, _ := strings.Cut(rest, "/")
@@ -106,14 +102,14 @@ func (v *viewer) items(all items) items {
 		switch {
 		case kind == "cluster":
 			var o Overview
-			if visible[key] = value; json.Unmarshal(value, &o) == nil && len(o.Health.Findings) > 0 { // a freeze is a finding too
-				o.Frozen, o.Health.Findings = mask.Text(o.Frozen), mask.Findings(o.Health.Findings)
+			if visible[key] = value; reader != nil && json.Unmarshal(value, &o) == nil && len(o.Health.Findings) > 0 { // a freeze is a finding too
+				o.Frozen, o.Health.Findings = reader.Text(o.Frozen, false), v.shown().HealthFor(reader).Findings
 				visible.put(key, o)
 			}
 		case kind == "op" && !v.sees(auth.Alter, auth.Cluster()):
 			var op OpRow
 			if json.Unmarshal(value, &op) == nil {
-				op.ID, op.Op = mask.Op(op.ID, op.Op)
+				op.ID, op.Op = reader.Op(op.ID, op.Op)
 				op.Title = health.Title(op.Op)
 				visible.put("op/"+op.ID, op)
 			}

@@ -21,7 +21,7 @@ type clusters struct{ g *Gateway }
 
 // GetStatus implements the service.
 func (h clusters) GetStatus(ctx context.Context, _ *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {
-	report, s := h.g.backend.Health(), h.g.backend.Snapshot()
+	report, s := h.g.backend.Health(httpapi.ReaderOf(ctx, h.g.gate)), h.g.backend.Snapshot()
 	resp := &v1.GetStatusResponse{
 		Cluster: report.Cluster, ClusterId: h.g.backend.ClusterID(), State: string(report.State), Winner: winner(s.View),
 		Nodes: int32(len(s.Nodes)), NodesAlive: int32(report.Nodes), Topics: int32(report.Topics), Partitions: int32(report.Partitions),
@@ -35,7 +35,7 @@ func (h clusters) GetStatus(ctx context.Context, _ *connect.Request[v1.GetStatus
 			resp.UnderReplicated++
 		}
 	}
-	for _, f := range httpapi.MaskFor(ctx, h.g.gate, s.View).Findings(report.Findings) {
+	for _, f := range report.Findings {
 		resp.Findings = append(resp.Findings, &v1.Finding{Kind: f.Kind, Severity: string(f.Severity), What: f.What, Remedy: f.Do, Since: stamp(f.Since)})
 	}
 	return connect.NewResponse(resp), nil
@@ -146,10 +146,10 @@ type operations struct{ g *Gateway }
 // ListOperations implements the service.
 func (h operations) ListOperations(ctx context.Context, req *connect.Request[v1.ListOperationsRequest]) (*connect.Response[v1.ListOperationsResponse], error) {
 	v := h.g.backend.View()
-	all, mask := v.Ops, httpapi.OpMaskFor(ctx, h.g.gate, v)
+	all, reader := v.Ops, httpapi.OpReaderOf(ctx, h.g.gate)
 	resp := &v1.ListOperationsResponse{}
 	for _, id := range health.OpIDs(all) {
-		if id, op := mask.Op(id, all[id]); !req.Msg.Active || !op.State.Final() {
+		if id, op := reader.Op(id, all[id]); !req.Msg.Active || !op.State.Final() {
 			resp.Operations = append(resp.Operations, operation(id, &op))
 		}
 	}
@@ -162,7 +162,7 @@ func (h operations) GetOperation(ctx context.Context, req *connect.Request[v1.Ge
 	if !ok {
 		return nil, refuse(connect.CodeNotFound, "there is no operation %.250q; OperationService.ListOperations lists them", req.Msg.Id)
 	}
-	id, op := httpapi.OpMaskFor(ctx, h.g.gate, h.g.backend.View()).Op(req.Msg.Id, op)
+	id, op := httpapi.OpReaderOf(ctx, h.g.gate).Op(req.Msg.Id, op)
 	return connect.NewResponse(&v1.GetOperationResponse{Operation: operation(id, &op)}), nil
 }
 

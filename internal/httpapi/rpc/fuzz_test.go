@@ -22,14 +22,14 @@ import (
 // which nobody leads.
 type lonely struct{ httpapi.Operator }
 
-func (lonely) View() *cluster.View            { return &cluster.View{} }
-func (lonely) Snapshot() health.Snapshot      { return health.Snapshot{View: &cluster.View{}} }
-func (lonely) Health() health.Report          { return health.Report{} }
-func (lonely) NodeID() int32                  { return 1 }
-func (lonely) ClusterID() string              { return "c" }
-func (lonely) Topics() []kafka.TopicInfo      { return []kafka.TopicInfo{aTopic} }
-func (lonely) Peer(int32) Peer                { return Peer{} }
-func (lonely) TopicsChanged() <-chan struct{} { return nil }
+func (lonely) View() *cluster.View                 { return &cluster.View{} }
+func (lonely) Snapshot() health.Snapshot           { return health.Snapshot{View: &cluster.View{}} }
+func (lonely) Health(*health.Reader) health.Report { return health.Report{} }
+func (lonely) NodeID() int32                       { return 1 }
+func (lonely) ClusterID() string                   { return "c" }
+func (lonely) Topics() []kafka.TopicInfo           { return []kafka.TopicInfo{aTopic} }
+func (lonely) Peer(int32) Peer                     { return Peer{} }
+func (lonely) TopicsChanged() <-chan struct{}      { return nil }
 
 var aTopic = kafka.TopicInfo{Name: "t", ID: [16]byte{1}, Partitions: []kafka.PartitionInfo{{Index: 0, Leader: -1}, {Index: 1, Leader: -1}}}
 

@@ -1,0 +1,22 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// ReaderOf returns the caller in ctx as a reader of findings.
+func ReaderOf(ctx context.Context, gate *access.Gate) *health.Reader {
+	return health.NewReader(gate, auth.CallerOf(ctx))
+}
+
+// OpReaderOf is ReaderOf for operations. A caller who may start and cancel them needs their real ids.
+func OpReaderOf(ctx context.Context, gate *access.Gate) *health.Reader {
+	if gate.Granted(new(auth.CallerOf(ctx)), auth.Alter, auth.Cluster()) {
+		return nil
+	}
+	return ReaderOf(ctx, gate)
+}
