@@ -177,8 +177,8 @@ func (g *Gate) Permits(c *auth.Caller, op auth.Operation, r auth.Resource) bool 
 // PermitsAll is Permits for every resource of some types, whether or not it exists.
 func (g *Gate) PermitsAll(c *auth.Caller, op auth.Operation, types ...auth.ResourceType) bool {
 	for _, t := range types {
-		// Any name is treated like the wildcard, like the name of some ACL, or like an extension of that.
-		names := []string{auth.Wildcard}
+		// Any name is treated like one that no ACL has, like the name of some ACL, or like an extension of that.
+		names := []string{"\xff"}
 		if p := g.opts.Policy(); p != nil {
 			for _, a := range p.ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: t, Pattern: auth.AnyPattern}) {
 				names = append(names, a.Name, a.Name+"\xff")

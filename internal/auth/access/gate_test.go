@@ -60,6 +60,29 @@ func TestAllowUnnamed(t *testing.T) {
 	f([]auth.ACL{auth.Unreadable()}, "other", false, false)
 }
 
+func TestPermitsAll(t *testing.T) {
+	acl := func(p auth.Permission, user, name string, pattern auth.Pattern) auth.ACL {
+		return auth.ACL{Permission: p, Principal: "User:" + user, Host: auth.Wildcard, Operation: auth.Describe, Type: auth.TopicType, Name: name, Pattern: pattern}
+	}
+	f := func(unnamed, want bool, acls ...auth.ACL) {
+		t.Helper()
+		r := newRig(t, Options{AllowUnnamed: unnamed})
+		alice := r.user("alice")
+		if r.policy = auth.NewPolicy(r.policy.Users, acls, nil); r.PermitsAll(alice, auth.Describe, auth.TopicType) != want {
+			t.Errorf("%v: want %t", acls, want)
+		}
+	}
+	all := acl(auth.Allow, "alice", auth.Wildcard, auth.Literal)
+	f(false, false)
+	f(false, true, all)
+	f(false, true, all, acl(auth.Deny, "bob", "pay", auth.Prefixed))
+	f(false, false, all, acl(auth.Deny, "alice", "pay", auth.Prefixed))
+	f(false, false, all, acl(auth.Deny, "*", "pay", auth.Literal))
+	f(false, false, acl(auth.Allow, "alice", auth.Wildcard, auth.Prefixed))
+	f(true, true)
+	f(true, false, acl(auth.Allow, "bob", "pay", auth.Prefixed), acl(auth.Allow, "alice", "pay", auth.Literal))
+}
+
 func TestReportOnly(t *testing.T) {
 	r := newRig(t, Options{ReportOnly: true})
 	alice := r.user("alice")
