@@ -100,6 +100,7 @@ func Assess(in Input) Report {
 	}
 	for i := range r.Findings {
 		f := &r.Findings[i]
+		f.What = plain(f.What)
 		f.Partitions = slices.DeleteFunc(f.Partitions, in.Reader.hides)
 		f.Keys = slices.DeleteFunc(f.Keys, func(key string) bool { return in.key(key) != key })
 	}

@@ -131,6 +131,24 @@ func TestReportIsComplete(t *testing.T) {
 	}
 }
 
+func TestFindingsQuoteNoGRPC(t *testing.T) {
+	for cause, want := range map[string]string{
+		`connection error: desc = "transport: Error while dialing: dial tcp 10.0.0.1:2379: connect: connection refused"`:                                                               "dial tcp 10.0.0.1:2379: connect: connection refused",
+		`put: rpc error: code = PermissionDenied desc = etcdserver: permission denied`:                                                                                                 "put: etcdserver: permission denied",
+		`rpc error: code = DeadlineExceeded desc = latest balancer error: last connection error: connection error: desc = "transport: authentication handshake failed: x509: \"a\" is`: `authentication handshake failed: x509: "a" is`,
+	} {
+		w := newWorld()
+		w.do(t, "node 1")
+		c := Condition{EtcdFaults: []EtcdFault{{Member: "m", Why: cause, Down: true}}}
+		c.SetProblems([]jobs.Problem{{Kind: *jobs.Controller, Cause: cause}})
+		w.in.Conditions[1] = c
+		found := Assess(*w.input()).Findings
+		if len(found) != 2 || !strings.HasSuffix(found[0].What, "decisions: "+want) || !strings.HasSuffix(found[1].What, "instead: "+want) {
+			t.Errorf("got %+v, want the cause %s", found, want)
+		}
+	}
+}
+
 func TestSpanAndSize(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Second: "0s", 1400 * time.Millisecond: "1s", 89 * time.Second: "89s", 4 * time.Minute: "4m", 3 * time.Hour: "3h",

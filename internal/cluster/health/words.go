@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -116,4 +117,18 @@ func Size(n int64) string {
 		return fmt.Sprintf("%.0f %s", v, units[i])
 	}
 	return fmt.Sprintf("%.1f %s", v, units[i])
+}
+
+// grpcWrapping matches what gRPC puts around the cause of an error.
+var grpcWrapping = regexp.MustCompile(`rpc error: code = \w+ desc = |(?:latest balancer|last connection|last resolver) error: |transport: (?:Error while dialing:? )?`)
+
+// grpcQuoted matches the quoted cause of a failed connection, whose end may have been cut off.
+var grpcQuoted = regexp.MustCompile(`connection error: desc = "((?:[^"\\]|\\.)*)"?`)
+
+// plain leaves only the cause of each gRPC error in a sentence. Causes arrive as text, from nodes of any version.
+func plain(text string) string {
+	text = grpcQuoted.ReplaceAllStringFunc(text, func(match string) string {
+		return strings.ReplaceAll(grpcQuoted.FindStringSubmatch(match)[1], `\"`, `"`)
+	})
+	return grpcWrapping.ReplaceAllString(text, "")
 }
