@@ -334,6 +334,7 @@ type Config struct {
 	// directory has failed, before anybody else learns of it. A process of
 	// which the node is the purpose should end here: an orderly end may wait
 	// for the disk that failed. Default: Run ends with the error.
+	// It is also called when the embedded etcd cannot continue, and then the process ends in any case.
 	OnDiskFailure func(error)
 	// FS is the file system beneath the data directory. Default: the
 	// operating system's.

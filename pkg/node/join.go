@@ -95,6 +95,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 		p.add("--etcd-endpoints", strings.Join(cfg.Etcd.Endpoints, ","), "data directory %s belongs to a cluster with embedded etcd; omit this setting", cfg.DataDir)
 		return &ConfigError{p}
 	case err != nil && ctx.Err() != nil:
+		cfg.Logger.Info("stopping before the cluster was found", "cause", context.Cause(ctx))
 		return nil
 	case err != nil:
 		return err
@@ -125,7 +126,7 @@ func (e *entry) open(ctx context.Context) (*join.Session, error) {
 	s, err := join.Open(ctx, join.Options{
 		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
 		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
-		Secret: c.Secret, Logger: c.Logger, Board: c.board, Registerer: c.Registerer,
+		Secret: c.Secret, Logger: c.Logger, Board: c.board, OnEtcdFatal: c.OnDiskFailure, Registerer: c.Registerer,
 		Discover: e.Discover, Bootstrap: e.Bootstrap, Discoverable: e.Discoverable, Via: e.Via,
 		Group: cmp.Or(e.Group, discovery.DefaultGroup), Interface: e.Interface, Timeout: cmp.Or(e.Timeout, 5*time.Second), TestDelay: e.TestDelay,
 		EtcdClientPort: cmp.Or(e.EtcdClientPort, 2379), EtcdPeerPort: cmp.Or(e.EtcdPeerPort, 2380),

@@ -60,6 +60,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 		func() error { started(); return n.openServers() },
 	} {
 		if err := step(); errors.Is(err, errInterrupted) || err != nil && errors.Is(err, stop.Err()) {
+			n.log.Info("stopping before the start has completed", "cause", context.Cause(stop))
 			return nil
 		} else if err != nil {
 			return err

@@ -99,8 +99,20 @@ func (w *Writer) drain() {
 // Dropped is the number of lines that were lost.
 func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
 
-// Flush waits until the queue is empty, but no longer than limit.
+// Flush waits until the queue is empty, but no longer than limit. After End and half of that time, it
+// drops the lines before the last one, so that a slow reader still learns why the process ends.
 func (w *Writer) Flush(limit time.Duration) {
+	w.await(limit / 2)
+	w.mu.Lock()
+	if last := len(w.lines) - 1; w.ended && last > 0 {
+		w.dropped.Add(uint64(last))
+		w.lines = [][]byte{append(w.notice(uint64(last)), w.lines[last]...)}
+	}
+	w.mu.Unlock()
+	w.await(limit / 2)
+}
+
+func (w *Writer) await(limit time.Duration) {
 	w.mu.Lock()
 	drained := w.drained
 	w.mu.Unlock()

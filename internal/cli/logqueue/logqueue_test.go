@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -58,4 +59,27 @@ func TestEndIsLastAndNeverDropped(t *testing.T) {
 	if want := "0\n1\n1 dropped\nthe cause\n"; string(got) != want {
 		t.Errorf("read %q, want %q", got, want)
 	}
+}
+
+type slowReader struct{ got []byte }
+
+func (r *slowReader) Write(line []byte) (int, error) {
+	time.Sleep(300 * time.Millisecond)
+	r.got = append(r.got, line...)
+	return len(line), nil
+}
+
+func TestEndOvertakesABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r slowReader
+		w := New(&r, 1000, notice)
+		for i := range 100 {
+			fmt.Fprintf(w, "%d\n", i)
+		}
+		w.End([]byte("the cause\n"))
+		w.Flush(2 * time.Second)
+		if want := "0\n1\n2\n3\n96 dropped\nthe cause\n"; string(r.got) != want {
+			t.Errorf("read %q, want %q", r.got, want)
+		}
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -310,6 +311,8 @@ func endNow(err error) {
 	what := "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:"
 	if errors.Is(err, vfs.ErrLost) {
 		what = "raftsman: this node has lost a file, so it exits at once:"
+	} else if errors.Is(err, etcdmember.ErrFatal) {
+		what = "raftsman: this node exits at once; check the disk and etcd/ in the data directory before you restart it:"
 	}
 	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, what, err)
 	os.Exit(1)

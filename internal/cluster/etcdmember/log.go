@@ -2,10 +2,14 @@ package etcdmember
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime"
+	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -15,14 +19,40 @@ import (
 const servingEnded = "setting up serving from embedded etcd failed."
 
 // bridge passes etcd's log on: errors as warnings, since etcd mends most of them
-// itself, all else at debug level. After a fatal one zap ends the process.
+// itself, all else at debug level.
 type bridge struct {
 	log    *slog.Logger
 	fields []zapcore.Field
 }
 
-func newEtcdLog(log *slog.Logger) *zap.Logger {
-	return zap.New(&bridge{log: log}, zap.WithPanicHook(onPanic{}))
+// ErrFatal is an error after which etcd cannot continue, and ends the process.
+var ErrFatal = errors.New("the embedded etcd has failed")
+
+// NewLog returns a logger for an etcd in this process. onFatal may be nil. It gets an ErrFatal, and should end
+// the process with that message. If it does not, the message goes to standard error before the exit.
+func NewLog(log *slog.Logger, onFatal func(error)) *zap.Logger {
+	return zap.New(&bridge{log: log}, zap.WithPanicHook(onPanic{}), zap.WithFatalHook(fatalHook(onFatal)))
+}
+
+type fatalHook func(error)
+
+// OnWrite does not return, because etcd would continue after its error.
+func (onFatal fatalHook) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+	err := fmt.Errorf("%w: %s", ErrFatal, reason(e, fields))
+	if onFatal != nil {
+		onFatal(err)
+	}
+	time.AfterFunc(2*time.Second, func() { os.Exit(1) }) // standard error may block
+	fmt.Fprintln(os.Stderr, "raftsman:", err)
+	os.Exit(1)
+}
+
+// reason repeats an entry's message with its error, because the log may not be written before the process ends.
+func reason(e *zapcore.CheckedEntry, fields []zapcore.Field) string {
+	if cause, ok := redacted(fields)["error"]; ok {
+		return fmt.Sprintf("%s: %v", e.Message, cause)
+	}
+	return e.Message
 }
 
 // onPanic follows what etcd says before it panics.
@@ -31,11 +61,11 @@ type onPanic struct{}
 // OnWrite panics, as it is meant, but for a member that was asked how it is just when it
 // had been removed (IsLocalMemberLearner): that ends the request, and the member ends in
 // order by itself.
-func (onPanic) OnWrite(e *zapcore.CheckedEntry, _ []zapcore.Field) {
+func (onPanic) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
 	if e.Message == "failed to find local ID in cluster members" {
 		runtime.Goexit()
 	}
-	panic(e.Message)
+	panic(reason(e, fields))
 }
 
 func levelOf(l zapcore.Level) slog.Level {
@@ -63,9 +93,9 @@ func (b *bridge) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Check
 	return ce
 }
 
-func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
+func redacted(fields []zapcore.Field) map[string]any {
 	enc := zapcore.NewMapObjectEncoder()
-	for _, f := range append(b.fields[:len(b.fields):len(b.fields)], fields...) {
+	for _, f := range fields {
 		f.AddTo(enc)
 	}
 	for name, field := range enc.Fields {
@@ -74,11 +104,15 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 			enc.Fields[name] = "***"
 		}
 	}
-	level := levelOf(e.Level)
-	if cause, _ := enc.Fields["error"].(string); e.Message == servingEnded && strings.Contains(cause, "closed") {
+	return enc.Fields
+}
+
+func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
+	level, all := levelOf(e.Level), redacted(slices.Concat(b.fields, fields))
+	if cause, _ := all["error"].(string); e.Message == servingEnded && strings.Contains(cause, "closed") {
 		level = slog.LevelDebug
 	}
-	b.log.Log(context.Background(), level, "etcd: "+e.Message, "fields", enc.Fields)
+	b.log.Log(context.Background(), level, "etcd: "+e.Message, "fields", all)
 	return nil
 }
 

@@ -46,6 +46,8 @@ type Config struct {
 	Prefix string
 	Logger *slog.Logger
 	Board  *jobs.Board
+	// OnFatal is described at NewLog.
+	OnFatal func(error)
 	// Retired says what operators want: whether this node is to have no member, and the
 	// names of members whose nodes are denied, or decommissioned and hold nothing any more. nil:
 	// nothing. It must not block.
@@ -293,7 +295,7 @@ func (m *Membership) start(state, initial string) error {
 	// By default etcd keeps its last 5,000 changes in memory, and five log files of 64 MB. A node's
 	// status alone can have 32 KiB, and the member shares the node's memory and volume.
 	cfg.SnapshotCount, cfg.SnapshotCatchUpEntries, cfg.MaxWalFiles = 1000, 1000, 2
-	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLog(m.log))
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(NewLog(m.log, m.cfg.OnFatal))
 	cfg.ServiceRegister = func(s *grpc.Server) {
 		m.mu.Lock()
 		defer m.mu.Unlock()

@@ -28,6 +28,7 @@ type Options struct {
 	Secret                   []byte
 	Logger                   *slog.Logger
 	Board                    *jobs.Board
+	OnEtcdFatal              func(error) // see etcdmember.NewLog
 	Registerer               prometheus.Registerer
 
 	// Secure gets the node its certificate, for the address host. via is the HTTP address of a node
@@ -104,7 +105,7 @@ func (s *Session) enter(ctx context.Context) error {
 	s.lastEtcd = cluster.LastEtcd(vfs.OS, o.DataDir, keys)
 	if s.member, err = etcdmember.Open(etcdmember.Config{
 		FS: vfs.OS, DataDir: o.DataDir, Cluster: o.Cluster, Prefix: o.Prefix, ClientPort: o.EtcdClientPort, PeerPort: o.EtcdPeerPort,
-		Logger: o.Logger, Board: o.Board, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
+		Logger: o.Logger, Board: o.Board, OnFatal: o.OnEtcdFatal, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
 	}); err != nil {
 		return err
 	}

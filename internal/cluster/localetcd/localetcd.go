@@ -5,6 +5,7 @@ package localetcd
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -12,7 +13,6 @@ import (
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
-	"go.uber.org/zap"
 
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 )
@@ -42,7 +42,7 @@ func Start(ctx context.Context, addr, dir string, opts Options) (*embed.Etcd, er
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{peer} // it never has peers
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
-	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(etcdmember.NewLog(slog.New(slog.DiscardHandler), nil))
 	tls.Apply(cfg)
 	if opts.Disposable {
 		cfg.UnsafeNoFsync = true
