@@ -46,8 +46,8 @@ func checkHidden(t *testing.T, in *Input) {
 // troubled returns a cluster in which everything that can name a topic or a group does.
 func troubled(t *testing.T, topic, group string, earlier bool) Input {
 	w := newWorld()
-	for line := range strings.SplitSeq("node 1;node 2 rack=r;node 3 rack=r;node 4;topic @ partitions=8 rf=3;topic @-two partitions=1 rf=2;topic @-new partitions=1 rf=3 placed=no;"+
-		"away 4 1m;lag @/0 2;leaderless @/4;moving @/1;rollback 3;split @/2 5m;config @ @=@;key topics/@ bad @;key assignments/@/0 bad @;key ops/move-@-0-1 bad;key shards/1 has @;"+
+	for line := range strings.SplitSeq("node 1 store=s;node 2 rack=r;node 3 rack=r;node 4;topic @ partitions=8 rf=3;topic @-two partitions=1 rf=2;topic @-new partitions=1 rf=3 placed=no;"+
+		"away 4 1m;lag @/0 2;leaderless @/4;moving @/1;rollback 3;split @/2 5m;config @ @=@ remote.storage.enable=true;key topics/@ bad @;key assignments/@/0 bad @;key ops/move-@-0-1 bad;key shards/1 has @;"+
 		"frozen lost @;op move-@-0-ab kind=move topic=@ state=failed finished=1m no @;op d kind=drain node=2 state=running waits for @/0", ";") {
 		w.do(t, strings.ReplaceAll(line, "@", topic))
 	}
@@ -67,7 +67,7 @@ func troubled(t *testing.T, topic, group string, earlier bool) Input {
 	if c.SetProblems(all); earlier {
 		c.Problems = nil
 	}
-	c.OpenTransaction = &OpenTransaction{Topic: topic, Seconds: 9999}
+	c.ScarceSpace, c.OpenTransaction = true, &OpenTransaction{Topic: topic, Seconds: 9999}
 	for _, k := range blockedKinds {
 		c.Blocked = append(c.Blocked, Blocked{Topic: topic, Partition: -1, Why: k.why, Detail: text}, Blocked{Topic: topic, Why: k.why})
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
@@ -45,4 +46,34 @@ func storeIdentities(in *Input) (found []Finding) {
 		})
 	}
 	return found
+}
+
+// earlyEvictions finds the tiered partitions whose local retention yields to a disk that is filling up.
+func earlyEvictions(in *Input) []Finding {
+	var g group
+	tiered := map[string]bool{}
+	for i := range in.Partitions {
+		p := &in.Partitions[i]
+		for _, id := range p.Replicas {
+			if !in.Conditions[id].ScarceSpace {
+				continue
+			}
+			if _, known := tiered[p.Topic]; !known {
+				tiered[p.Topic] = in.View.IsTiered(in.View.Topics.Get(p.Topic))
+			}
+			if tiered[p.Topic] {
+				g.nodes, g.partitions = append(g.nodes, id), append(g.partitions, p)
+			}
+		}
+	}
+	if len(g.nodes) == 0 {
+		return nil
+	}
+	g.nodes, g.partitions = slices.Compact(slices.Sorted(slices.Values(g.nodes))), slices.Compact(g.partitions)
+	return []Finding{{
+		Kind: "tiered-evicting-early", Severity: Info, Nodes: g.nodes, Partitions: g.names(),
+		What: fmt.Sprintf("disk space is scarce on %s, so segments of %s (%s) are uploaded and evicted early on all replicas, regardless of local retention",
+			named(g.nodes), g.count(), in.Reader.some(g.names())),
+		Do: "if this lasts, grow the disk, add a node, or find what fills it; until then objects are small, and more reads go to the store",
+	}}
 }
