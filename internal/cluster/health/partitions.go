@@ -109,6 +109,7 @@ func lagging(in *Input) (found []Finding) {
 		case p.Leader < 0 || p.minority:
 		case p.Moving:
 			moving.add(p, "", "")
+		case p.unconfirmed: // it is new, and its followers may not have opened it yet
 		case slices.ContainsFunc(p.Lagging, func(id int32) bool { return slices.Contains(broken, linkOf(id, p.Leader)) }):
 			unreached.add(p, "", "", append(slices.Clip(p.Lagging), p.Leader)...)
 		case len(p.Lagging) > 0:

@@ -135,8 +135,20 @@ func (w *world) do(t *testing.T, line string) string {
 		delete(v.Nodes, number(t, args[0]))
 	case "lag":
 		w.lag[args[0]] = append(w.lag[args[0]], number(t, args[1]))
-	case "moving":
+	case "shard": // a topic's partitions are in a shard
+		for tp, a := range v.Assignments.All() {
+			if tp.Topic == args[0] {
+				a.Shard = number(t, args[1])
+				v.Assignments.Set(tp, a)
+			}
+		}
+	case "moving", "created": // its leader has not reached its assignment
 		topic, i, _ := strings.Cut(args[0], "/")
+		tp := cluster.TopicPartition{Topic: topic, Partition: number(t, i)}
+		if a, ok := v.Assignments.Lookup(tp); ok && words[0] == "moving" && a.Former == nil {
+			a.Former = a.Replicas
+			v.Assignments.Set(tp, a)
+		}
 		v.Status[1] = cluster.NodeStatus{Node: 1, Moving: map[string][]int32{topic: {number(t, i)}}}
 	case "move": // the last replica of a topic's partition 0 goes to a node
 		tp := cluster.TopicPartition{Topic: args[0]}

@@ -33,9 +33,10 @@ type Partition struct {
 	// Shard is the raft group that it shares with other partitions, or 0.
 	Shard int32 `json:"shard,omitempty"`
 
-	minority bool    // too few of the replicas can be there
-	former   []int32 // the nodes of the replicas before a move that is still running
-	caughtUp []int32 // InSync, and the former replicas that are in sync
+	unconfirmed bool    // its leader has yet to report that it has reached its assignment
+	minority    bool    // too few of the replicas can be there
+	former      []int32 // the nodes of the replicas before a move that is still running
+	caughtUp    []int32 // InSync, and the former replicas that are in sync
 }
 
 // TP names the partition.
@@ -64,7 +65,8 @@ func Partitions(v *cluster.View, leader func(topic, topicID string, partition in
 			if placed && a.TopicID == t.ID {
 				l := leader(topic, t.ID, i)
 				p.Shard = a.Shard
-				p.Moving = moving[tp] || l.Node > 0 && newer(a, v.Status[l.Node])
+				p.unconfirmed = moving[tp] || l.Node > 0 && newer(a, v.Status[l.Node])
+				p.Moving = p.unconfirmed && changesReplicas(a, l, v.Status[l.Node])
 				p.fill(v, a, l, alive)
 				p.Bytes = v.Status[l.Node].Bytes[topic][i]
 			}
@@ -89,6 +91,19 @@ func movingSet(v *cluster.View) map[cluster.TopicPartition]bool {
 // newer says that the leader has not told yet what became of an assignment.
 func newer(a cluster.Assignment, s cluster.NodeStatus) bool {
 	return s.Assignments > 0 && a.ModRevision > s.Assignments
+}
+
+// changesReplicas tells a move from a new partition, whose leader has not confirmed its assignment either. A
+// partition that joins a shard inherits the former replicas of the shard's last move.
+func changesReplicas(a cluster.Assignment, l Leader, s cluster.NodeStatus) bool {
+	if len(a.Former) == 0 || a.Shard == 0 {
+		return len(a.Former) > 0
+	}
+	pending := func(r cluster.Replica) bool { // it has yet to join or to leave
+		stays := slices.ContainsFunc(a.Replicas, func(o cluster.Replica) bool { return o.Node == r.Node })
+		return stays != slices.Contains(l.InSync, r.Node) && !(a.Has(r.ID) && slices.Contains(a.Former, r))
+	}
+	return s.Shards[a.Shard].Moving || slices.ContainsFunc(slices.Concat(a.Replicas, a.Former), pending)
 }
 
 func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive func(int32) bool) {
@@ -128,7 +143,7 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 		if _, is := slices.BinarySearch(v.Status[r.Node].RolledBack, r.ID); is && !a.Has(r.ID) && alive(r.Node) {
 			p.RolledBack = append(p.RolledBack, r.Node)
 		}
-		if p.Moving {
+		if p.unconfirmed {
 			p.former = append(p.former, r.Node)
 			if !slices.Contains(p.Replicas, r.Node) && !slices.Contains(p.RolledBack, r.Node) && alive(r.Node) && slices.Contains(l.InSync, r.Node) {
 				p.caughtUp = append(p.caughtUp, r.Node)
