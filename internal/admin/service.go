@@ -88,7 +88,12 @@ func (o *Service) snapshot(alive func(node int32) bool) health.Snapshot {
 		}
 		return health.Leader{Node: l.Node, Term: l.Term, InSync: l.InSync}
 	}, alive)
-	return health.Snapshot{View: v, Partitions: partitions, Nodes: health.Nodes(v, o.Peers.All(), o.downSince, partitions)}
+	met := o.Peers.All()
+	s := health.Snapshot{View: v, Partitions: partitions, Nodes: health.Nodes(v, met, o.downSince, partitions)}
+	if v.Source != cluster.SourceEtcd || v.Frozen != "" || !o.Store.Connected() {
+		s.Refresh(append(met, o.Peers.Registration())...)
+	}
+	return s
 }
 
 // Health implements httpapi.Operator.

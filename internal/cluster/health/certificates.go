@@ -15,7 +15,7 @@ func expiringCertificates(in *Input) []Finding {
 	var nodes []int32
 	var first cluster.Renewal
 	for _, id := range in.View.NodeIDList() {
-		s := in.View.Nodes[id].Security
+		s := in.registration(id).Security
 		next := s.Renewal
 		if next.Due.IsZero() {
 			next = cluster.Renewal{Due: s.Expires.Add(-expiresSoon), Expires: s.Expires}
@@ -43,7 +43,7 @@ func expiringCertificates(in *Input) []Finding {
 // invalidCertificates finds the nodes that cannot reload a file.
 func invalidCertificates(in *Input) (found []Finding) {
 	for _, id := range in.View.NodeIDList() {
-		if problem := in.View.Nodes[id].Security.ReloadError; problem != "" {
+		if problem := in.registration(id).Security.ReloadError; problem != "" {
 			found = append(found, Finding{
 				Kind: "certificate-file-invalid", Severity: Degraded, Nodes: []int32{id},
 				What: fmt.Sprintf("node %d keeps the previous content of a TLS file: %s", id, problem),

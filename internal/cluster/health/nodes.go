@@ -114,7 +114,7 @@ func rebuild(in *Input, n *Node) string {
 		}
 	}
 	ready := in.ready()
-	if n.Registered && in.View.Nodes[n.Node.Node].State == cluster.StateReady && n.Wish == "" {
+	if n.Registered && n.State == cluster.StateReady && n.Wish == "" {
 		ready-- // its lease has not run out yet
 	}
 	switch {

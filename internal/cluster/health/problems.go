@@ -19,7 +19,7 @@ func problems(in *Input) (found []Finding) {
 			if len(p.Nodes) == 0 {
 				p.Nodes = []int32{id}
 			}
-			if p.Is(jobs.StoreLost) && in.View.Nodes[id].StoreError != "" { // the wrong store lacks every object
+			if p.Is(jobs.StoreLost) && in.registration(id).StoreError != "" { // the wrong store lacks every object
 				p.Name, p.What, p.Remedy = jobs.StoreRead.Name, jobs.StoreRead.What, jobs.StoreRead.Remedy
 			}
 			if !p.Is(jobs.Status) || in.EtcdAway == nil {

@@ -10,7 +10,7 @@ func security(in *Input) (found []Finding) {
 	found = slices.Concat(expiringCertificates(in), invalidCertificates(in), caKeyAtRisk(in))
 	var open, secured []int32
 	for _, id := range in.View.NodeIDList() {
-		s := in.View.Nodes[id].Security
+		s := in.registration(id).Security
 		if s.Expires.IsZero() || s.Plaintext || s.ReportOnly {
 			open = append(open, id)
 		}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -214,6 +215,20 @@ func Nodes(v *cluster.View, met []cluster.Node, away func(node int32) *time.Time
 	return all
 }
 
+// Refresh replaces the registrations of live nodes with what they have said to their peers. It is for a view that
+// does not follow etcd, whose registrations may be from earlier runs.
+func (s *Snapshot) Refresh(said ...cluster.Node) {
+	for _, r := range said {
+		if n := s.node(r.Node); n != nil && n.Alive {
+			r.Leads, r.Replicas = n.Leads, n.Replicas
+			n.Node = r
+		}
+	}
+}
+
+// registration returns the zero value for an unknown node.
+func (s *Snapshot) registration(id int32) cluster.Node { return cmp.Or(s.node(id), new(Node)).Node }
+
 // node finds a node.
 func (s *Snapshot) node(id int32) *Node {
 	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Node.Node == id })
@@ -225,8 +240,8 @@ func (s *Snapshot) node(id int32) *Node {
 
 // ready counts the nodes that new replicas may be placed on.
 func (s *Snapshot) ready() (n int) {
-	for id, node := range s.View.Nodes {
-		if _, wished := s.View.Wishes[id]; node.State == cluster.StateReady && !wished {
+	for id := range s.View.Nodes {
+		if _, wished := s.View.Wishes[id]; s.registration(id).State == cluster.StateReady && !wished {
 			n++
 		}
 	}

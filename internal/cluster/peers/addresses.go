@@ -29,13 +29,13 @@ func (p *Directory) learn(n cluster.Node) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, known := p.nodes[n.Node]
-	if known && (old.Peer == n.Peer && old.Kafka == n.Kafka && old.HTTP == n.HTTP &&
-		old.Incarnation == n.Incarnation && old.State == n.State && old.EtcdMember == n.EtcdMember && old.Started.Equal(n.Started) && maps.Equal(old.Listeners, n.Listeners)) {
-		return false
+	same := known && old.Peer == n.Peer && old.Kafka == n.Kafka && old.HTTP == n.HTTP && old.Incarnation == n.Incarnation &&
+		old.State == n.State && old.EtcdMember == n.EtcdMember && old.Started.Equal(n.Started) && maps.Equal(old.Listeners, n.Listeners)
+	if n.Lease, n.ModRevision = 0, 0; same {
+		n.Lease, n.ModRevision = old.Lease, old.ModRevision
 	}
-	n.Lease, n.ModRevision = 0, 0
-	p.nodes[n.Node] = n
-	return true
+	p.nodes[n.Node] = n // without etcd, health has no other source for the rest
+	return !same
 }
 
 // SendAddress tells a peer who and where this node is.
