@@ -29,6 +29,7 @@ var actions = map[string]func(c *cluster, ctx context.Context, seen object) erro
 	"@read etcd history":       (*cluster).readHistory,
 	"@configure brokers":       (*cluster).configureBrokers,
 	"@begin a transaction":     (*cluster).beginTransaction,
+	"@fail two jobs":           (*cluster).failJobs,
 	"@stop node 3":             (*cluster).stopNode,
 	"@start a source":          (*cluster).startSource,
 	"@start a schema registry": (*cluster).startRegistry,
@@ -226,6 +227,36 @@ func (c *cluster) beginTransaction(ctx context.Context, _ object) error {
 		return err
 	}
 	return client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("uncommitted")}).FirstErr()
+}
+
+// failJobs has the share group retriers reject the second of the five records in jobs, release the fourth
+// and accept the others. It returns when the dead letter is in dlq.jobs.
+func (c *cluster) failJobs(ctx context.Context, _ object) error {
+	var refused error // is written before FlushAcks returns
+	client, err := c.kafka(kgo.ShareGroup("retriers"), kgo.ConsumeTopics("jobs"),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) { refused = errors.Join(refused, results.Error()) }))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	acks := []kgo.AckStatus{kgo.AckAccept, kgo.AckReject, kgo.AckAccept, kgo.AckRelease, kgo.AckAccept}
+	for left := len(acks); left > 0; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			r.Ack(acks[r.Offset])
+			left--
+		}
+	}
+	if err := client.FlushAcks(ctx); err != nil || refused != nil {
+		return errors.Join(err, refused)
+	}
+	return await(ctx, "the dead letter", func() error {
+		ends, err := kadm.NewClient(client).ListEndOffsets(ctx, "dlq.jobs")
+		return errors.Join(err, atLeast(1, int(ends["dlq.jobs"][0].Offset), "dead letters"))
+	})
 }
 
 // configureBrokers sets a dynamic configuration for all nodes and for one. Releases before 0.3.0 have no command for it.

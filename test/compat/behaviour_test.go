@@ -58,6 +58,7 @@ func TestUnconfined(t *testing.T) {
 		"raftsman group reset g --to @2020-11-21T08:00:00Z": true,
 		"raftsman node list --http {http1},vm2:8443":        false,
 		"raftsman topic list -b vm1":                        false,
+		"raftsman mirror switch a --source-http vm1":        false,
 		"curl vm1/nodes":                                    false,
 		"raftsman backup list s3://bucket":                  false,
 		"raftsman completion bash >/etc/profile":            false,

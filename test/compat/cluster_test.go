@@ -59,7 +59,7 @@ func (c *cluster) prepare(t *testing.T, findPanic func(string) string) {
 	c.WorkDir, c.Env, c.FindPanic = c.Dir, []string{"NO_COLOR=1", "GOMAXPROCS=1"}, findPanic
 	c.SpawnEtcd(1, "http", "--unsafe-no-fsync")
 	c.addrs = map[string]string{"etcd": strings.TrimPrefix(c.EtcdURL[0], "http://"), "etcd-peer": strings.TrimPrefix(c.EtcdPeerURL[0], "http://")}
-	for name := range strings.FieldsSeq("gateway-kafka gateway-http source registry spare1 spare2 spare3") {
+	for name := range strings.FieldsSeq("gateway-kafka gateway-http source source-http registry spare1 spare2 spare3") {
 		c.addrs[name] = harness.Addrs(t, 1)[0]
 	}
 	flags := "--config raftsman.yaml " + c.expand(c.flags) + " " + nodeFlags
@@ -139,7 +139,7 @@ func (c *cluster) prepareShell() error {
 	}
 	c.env = append(c.env, "PATH="+bin, "HOME="+c.Dir, "TMPDIR="+c.Dir, "TZ=UTC", "BASH_ENV="+functions, "RAFTSMAN_CONFIG=raftsman.yaml",
 		"RAFTSMAN_BROKERS="+c.addrs["kafka1"], "RAFTSMAN_HTTP="+c.addrs["http1"], "ETCDCTL_ENDPOINTS=http://"+c.addrs["etcd"],
-		"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
+		"SOURCE_BROKERS="+c.addrs["source"], "SOURCE_HTTP="+c.addrs["source-http"], "ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
 	if c.secured {
 		c.env = append(c.env, "RAFTSMAN_PROFILE_FILE=client/profile.yaml")
 	}

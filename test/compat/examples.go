@@ -45,7 +45,7 @@ func ManualExamples(page string) (examples []string) {
 
 const (
 	ownAddress  = `(https?://)?\{[\w-]+\}`
-	addressFlag = `--(brokers|http|join|from|nodes|seeds|schema-registry|\S*(endpoints?|srv|url))[ =]`
+	addressFlag = `--(brokers|(source-)?http|join|(reverse-)?from|nodes|seeds|schema-registry|\S*(endpoints?|srv|url))[ =]`
 )
 
 var (

@@ -25,6 +25,7 @@ var skipped = []struct{ pattern, reason string }{
 	{`raftsman torture --`, "injects random faults for minutes"},
 	{`--s3-endpoint`, "needs an S3 server"},
 	{`raftsman kubernetes `, "needs a Kubernetes API server"},
+	{`--source-profile `, "needs logins to two secured clusters"},
 }
 
 // rewrites fit the other examples to the test's cluster. They apply in order.
@@ -32,6 +33,7 @@ var rewrites = []struct{ pattern, replacement string }{
 	// Addresses and files become the cluster's own.
 	{`bin/raftsman`, "raftsman"},
 	{`(mirror create .*--from) \S+`, "$1 {source}"},
+	{`--source-http \S+`, "--source-http {source-http}"},
 	{`"from":\[[^]]*\]`, `"from":["{source}"]`},
 	{`--schema-registry \S+`, "--schema-registry http://{registry}"},
 	{`--value-schema \S+`, "$0 --schema-registry http://{registry}"},
@@ -47,6 +49,8 @@ var rewrites = []struct{ pattern, replacement string }{
 	{`/var/lib/raftsman/wal/\S+`, "$$(ls node3/wal/*.wal | sed -n 1p)"},
 	{`/var/lib/raftsman(-3)?`, "node3"},
 	{`/var/backups/raftsman|s3://backups/raftsman`, "backups"},
+	{`/var/backups/`, ""},
+	{`config check`, "$0 --data-dir checked"},
 	{`(completion \w+ >) .*`, "$1 completions"},
 	{`/var/log/raftsman.log`, "node1.log"},
 	{`/(etc|usr)/\S*/`, ""},
@@ -56,7 +60,7 @@ var rewrites = []struct{ pattern, replacement string }{
 	{`raftsman serve (.*)`, "raftsman config print $1 -o json"},
 	// Commands that would run for long end early, and short timeouts become long.
 	{` --(watch|follow)\b`, ""},
-	{`(cluster health) --wait \S+`, "$1"},
+	{`(cluster health) --(wait|timeout) \S+`, "$1"},
 	{`consume orders --group orders-billing$`, "$0 --max 1"},
 	{`(bench (produce|failover)) orders`, "$1"},
 	{`bench produce.*`, "$0 --records 10"},
@@ -73,7 +77,7 @@ var rewrites = []struct{ pattern, replacement string }{
 	{`/ListOperations .*`, "$0 | jq '.operations |= sort_by(.kind, .node, .state, .topic, .partition, .force, .id)'"},
 	// Examples that create, grow or delete an object get one of their own.
 	{`(topic create |CreateTopic .*"name":")orders`, "${1}orders{n}"},
-	{`raftsman topic (delete|alter) orders($| --partitions)`, "raftsman topic create orders{n} && raftsman topic $1 orders{n}$2"},
+	{`raftsman topic (delete|alter|set) orders($| --partitions)`, "raftsman topic create orders{n} && raftsman topic $1 orders{n}$2"},
 	{`(etcdctl put \S+/topics/)orders`, "${1}by-etcdctl"},
 	{`raftsman group delete \S+`, "raftsman group reset unused --to start --topic orders --execute && raftsman group delete unused"},
 	{`(backup restore backups)( --id|$)`, "$1 orders --rename orders=orders{n} --no-groups$2"},

@@ -14,12 +14,14 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 )
 
-// startSource starts an empty cluster at {source} for mirrors to copy, and writes its credentials as "old".
+// startSource starts an empty cluster at {source} and {source-http} for mirrors to copy, and writes its
+// credentials as "old".
 func (c *cluster) startSource(ctx context.Context, _ object) error {
 	_, port, err := net.SplitHostPort(c.addrs["source"])
-	source, startErr := c.startServer("source", "dev --nodes 1 --data-dir source --addresses-file source.json --http-port 0 --etcd-port 0 "+
-		"--kafka-port "+port+" "+nodeFlags)
-	err = errors.Join(err, startErr, os.WriteFile(filepath.Join(c.Dir, "old.yaml"), []byte(c.expand("brokers: {source}\n")), 0o600))
+	_, httpPort, httpErr := net.SplitHostPort(c.addrs["source-http"])
+	source, startErr := c.startServer("source", "dev --nodes 1 --data-dir source --addresses-file source.json --etcd-port 0 "+
+		"--kafka-port "+port+" --http-port "+httpPort+" "+nodeFlags)
+	err = errors.Join(err, httpErr, startErr, os.WriteFile(filepath.Join(c.Dir, "old.yaml"), []byte(c.expand("brokers: {source}\n")), 0o600))
 	if err != nil {
 		return err
 	}

@@ -82,6 +82,18 @@ with_dev() {
 	wait "$pid"
 }
 
+# write_back NAME VALUE saves a broker setting, changes it, and restores what it has read. It leaves the setting unset.
+write_back() {
+	local saved code
+	saved=$(raftsman cluster config get "$1" -o json | jq -r '.[0].value') && raftsman cluster config set "$1=$2" || return
+	raftsman cluster config set "$1=$saved"
+	code=$?
+	raftsman cluster config unset "$1" && return "$code"
+}
+
+# at_source COMMAND... runs a command against the mirrors' source.
+at_source() { RAFTSMAN_BROKERS=$SOURCE_BROKERS RAFTSMAN_HTTP=$SOURCE_HTTP "$@"; }
+
 # port HOST:PORT
 port() { echo "${1##*:}"; }
 
