@@ -77,6 +77,7 @@ func (u *upgrade) backUpIncrementally(firstEnd int64) (want storedState) {
 		u.pruneEncrypted()
 	}
 	want = storedState{topics: map[string]storedTopic{}, logs: maps.Clone(u.want.logs), offsets: maps.Clone(u.want.offsets), shareGroups: maps.Clone(u.want.shareGroups)}
+	want.retries = maps.Clone(u.want.retries)
 	for name, topic := range u.want.topics {
 		topic.configs = maps.Clone(topic.configs)
 		want.topics[name] = topic
@@ -120,6 +121,11 @@ func (u *upgrade) restoreBackup(want storedState) {
 		g := u.want.shareGroups[name]
 		g.restored, _ = backedUp.progress()
 		u.want.shareGroups[name] = g
+	}
+	for name, backedUp := range want.retries {
+		g := u.want.retries[name]
+		g.restored, _ = backedUp.progress()
+		u.want.retries[name] = g
 	}
 	for _, txn := range want.transactions {
 		restored := &storedTransaction{state: txn.state, records: map[place]offsetRange{}}

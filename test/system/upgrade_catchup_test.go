@@ -27,7 +27,9 @@ func testCatchUpAcrossVersions(t *testing.T, r releasedBinary) {
 	u.stopAll(syscall.SIGKILL)
 	u.startAll()
 	u.commitOpenTransactions()
+	u.finishLevel7()
 	u.finishLevel6()
+	u.awaitPurge()
 	u.checkIntact("after SIGKILL")
 	u.checkClusterVerify()
 }
@@ -47,6 +49,7 @@ func (u *upgrade) catchUp(id int, receiver, sender string) {
 	u.produce(trimmedLog, kgo.NoCompression(), u.batches(3, time.Hour)...)
 	u.trim(u.want.logs[trimmedLog].end - 25)
 	u.writeLevel6()
+	u.writeRetries()
 	if u.hasLevel6() {
 		u.evictUploaded()
 	}

@@ -27,6 +27,7 @@ func (u *upgrade) checkIntact(when string) {
 	u.checkConsumerGroup(when)
 	u.checkTransactions(when)
 	u.checkLevel6(when)
+	u.checkLevel7(when)
 	for id := 1; id <= 3; id++ {
 		u.eventually(fmt.Sprintf("%s: metadata on node %d", when, id), func() error { return errors.Join(u.compareTopics(id), u.compareConfigs(id)) })
 		u.checkNoRepairs(id)
@@ -245,9 +246,9 @@ func (u *upgrade) compareTopics(id int) error {
 	for _, topic := range resp.Topics {
 		listed[*topic.Topic] = topic
 	}
-	for _, topic := range u.want.deleted {
+	for _, topic := range u.want.absent {
 		if _, ok := listed[topic]; ok {
-			return fmt.Errorf("the deleted topic %s is listed", topic)
+			return fmt.Errorf("topic %s is listed, although it was deleted or excluded", topic)
 		}
 	}
 	for name, want := range u.want.topics {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // debugItem is a line of `raftsman debug manifest -o json` or `debug segment -o json`.
@@ -37,9 +39,16 @@ type debugManifest struct {
 		Compacted   struct{ Seq int64 }
 	}
 	Tiers  *struct{ Start, Local int64 }
-	Mirror *struct{ Promoted bool }
+	Mirror *struct {
+		Promoted   bool
+		Generation int64
+	}
 	Shares struct {
-		Groups []struct{ Name, Ranges string }
+		Groups []struct {
+			Name, Ranges string
+			Lost         share.Losses
+			Redrives     share.Redrives
+		}
 	}
 }
 
@@ -129,7 +138,7 @@ func (u *upgrade) checkLogTail() {
 	groups := u.raftGroups()
 	for id := 1; id <= 3; id++ {
 		all := u.snapshots(u.released, id)
-		for _, at := range slices.Concat(u.transactionLogs(), level6Logs, []place{plainLog, plainLog1}) {
+		for _, at := range slices.Concat(u.transactionLogs(), level6Logs, []place{plainLog, plainLog1, switchedLog}) {
 			if m := all[at.String()].Manifest; m != nil && m.Log.Next >= u.want.logs[at].end && groups[at] != groups[compactedLog] {
 				u.t.Fatalf("node %d has a snapshot of all of %v, so the upgrade would not replay the raft log", id, at)
 			}
@@ -162,6 +171,9 @@ func (u *upgrade) noteReleasedState() {
 		return err
 	})
 	u.want.raftGroups = u.raftGroups()
+	if u.hasLevel7() {
+		u.noteSign()
+	}
 	for id := 1; id <= 3; id++ {
 		all := u.snapshots(u.released, id)
 		for at := range u.want.logs {

@@ -38,29 +38,44 @@ const (
 // mirroredGroup commits at the source.
 const mirroredGroup = "at-source"
 
-// createMirrors starts a source, which stays on the release, and both mirrors.
-func (u *upgrade) createMirrors() {
+// startSource starts the cluster that mirrors copy. It stays on the release.
+func (u *upgrade) startSource() {
 	u.t.Helper()
 	u.source = &upgrade{released: u.released, want: newStoredState()}
 	u.source.cluster = clusterSpec{nodes: 1, ttl: steadyLease, program: u.released, flags: func(int) []string {
 		return []string{"--offsets-topic-partitions", "1"}
 	}}.start(u.t)
 	u.source.Node(1).Name = "source"
+}
+
+// createMirrors starts a source and both mirrors.
+func (u *upgrade) createMirrors() {
+	u.t.Helper()
+	u.startSource()
 	for _, at := range []place{mirroredLog, promotedLog} {
-		u.source.retryCLI(u.released, "topic", "create", at.topic, "--if-not-exists", "--partitions", "1", "--replication-factor", "1")
-		u.want.mirrors[at] = mirrorRunning
-		u.produce(at, kgo.ZstdCompression(), u.batches(3, time.Hour)...)
-		u.eventually("a mirror of "+at.topic, func() error {
-			out, err := u.cli(u.released, "mirror", "create", at.topic, "--from", u.source.Kafka[0], "--topics", at.topic, "--replication-factor", "3")
-			if err != nil && !strings.Contains(out, "mirror exists") {
-				return fmt.Errorf("%w\n%s", err, out)
-			}
-			return nil
-		})
+		u.createMirror(at, "--topics", at.topic)
 	}
-	for at := range u.want.mirrors {
-		u.noteMirroredTopic(at.topic)
-	}
+}
+
+// createMirror fills a topic at the source, and copies it with a mirror of the same name.
+func (u *upgrade) createMirror(at place, flags ...string) {
+	u.t.Helper()
+	u.source.retryCLI(u.released, "topic", "create", at.topic, "--if-not-exists", "--partitions", "1", "--replication-factor", "1")
+	u.want.mirrors[at] = mirrorRunning
+	u.produce(at, kgo.ZstdCompression(), u.batches(3, time.Hour)...)
+	u.addMirror(at.topic, append(flags, "--replication-factor", "3")...)
+	u.noteMirroredTopic(at.topic)
+}
+
+func (u *upgrade) addMirror(name string, flags ...string) {
+	u.t.Helper()
+	u.eventually("the mirror "+name, func() error {
+		out, err := u.cli(u.released, append([]string{"mirror", "create", name, "--from", u.source.Kafka[0]}, flags...)...)
+		if err != nil && !strings.Contains(out, "mirror exists") {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	})
 }
 
 // noteMirroredTopic adds a topic to u.want, with the configurations that its mirror has set.
@@ -80,8 +95,8 @@ func (u *upgrade) noteMirroredTopic(name string) {
 	u.want.topics[name] = topic
 }
 
-// writeMirrored adds records to both topics, and waits until the running mirror has copied its
-// records and a group's offset.
+// writeMirrored adds records to each mirror's topic, and waits until the mirror of mirroredLog has
+// copied its records and a group's offset.
 func (u *upgrade) writeMirrored() {
 	u.t.Helper()
 	for at := range u.want.mirrors {

@@ -11,11 +11,11 @@ import (
 )
 
 // storedState is what a cluster must hold. The test derives it from what it sent;
-// only the ids, lastBatches, raftGroups, consumerGroup and the configurations of mirrored
-// topics come from the cluster.
+// only the ids, lastBatches, raftGroups, consumerGroup, generation, sign and the configurations
+// of mirrored topics come from the cluster.
 type storedState struct {
 	topics            map[string]storedTopic
-	deleted           []string // topics
+	absent            []string // topics that were deleted, or that a mirror excludes
 	logs              map[place]storedLog
 	offsets           map[groupPartition]storedOffset
 	brokerConfigs     map[int]map[string]string // dynamic configurations, by node
@@ -28,6 +28,10 @@ type storedState struct {
 	shareGroups       map[string]storedShareGroup
 	mirrors           map[place]string // the state of the partition's mirror
 	uploaded, evicted int64            // tieredLog has at least the offsets below these in the store, and only there
+	retries           map[string]storedRetries
+	generation        int64    // of switchedLog
+	purged            [16]byte // the id of purgedLog's topic
+	sign              int64    // the number of the release's last sign
 }
 
 type storedTopic struct {
@@ -60,7 +64,7 @@ type storedOffset struct {
 func newStoredState() storedState {
 	return storedState{
 		topics: map[string]storedTopic{}, logs: map[place]storedLog{}, offsets: map[groupPartition]storedOffset{},
-		shareGroups: map[string]storedShareGroup{}, mirrors: map[place]string{},
+		shareGroups: map[string]storedShareGroup{}, mirrors: map[place]string{}, retries: map[string]storedRetries{},
 	}
 }
 

@@ -44,6 +44,7 @@ func testRollingUpgrade(t *testing.T, r releasedBinary) {
 	backedUp := u.want.logs[plainLog1].end
 	u.writeLogTail()
 	backup := u.backUpIncrementally(backedUp)
+	gapped := u.backUpWithGap()
 	u.checkIntact("on the release")
 	u.checkCopyWithoutEtcd()
 	u.startEtcd()
@@ -61,10 +62,13 @@ func testRollingUpgrade(t *testing.T, r releasedBinary) {
 	u.raise(r.level, featurelevel.Known, u.released, u.current)
 	u.checkSwitchRefused("the source is too old")
 	u.commitOpenTransactions()
+	u.finishLevel7()
 	u.finishLevel6()
 	u.restoreBackup(backup)
+	u.restoreWithGap(gapped)
 	u.checkSideBySide()
 	u.mergeAll()
+	u.awaitPurge()
 	u.finishWithKill(featurelevel.Known)
 }
 

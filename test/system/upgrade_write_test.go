@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 const upgradeSegmentBytes = 16 << 10
@@ -62,6 +63,9 @@ func (u *upgrade) writeWithRelease() {
 	if u.hasLevel6() {
 		u.createLevel6()
 	}
+	if u.hasLevel7() {
+		u.createLevel7()
+	}
 	u.checkRecords("compaction and retention on the release")
 	u.deleteTopic("deleted")
 	if u.sharded() {
@@ -90,6 +94,7 @@ func (u *upgrade) writeLogTail() {
 	u.commit("billing", plainLog1, 811, "only in the raft log")
 	u.writeTransactions()
 	u.writeLevel6()
+	u.writeLevel7Tail()
 	u.checkRecords("the release's raft log")
 	u.checkLogTail()
 	if u.hasLevel6() && u.store == "wal" {
@@ -110,6 +115,7 @@ func (u *upgrade) writeWithCurrent() {
 	u.trim(405)
 	u.writeTransactions()
 	u.writeLevel6()
+	u.writeRetries()
 	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, trimmedLog) })
 }
 
@@ -148,7 +154,7 @@ func (u *upgrade) deleteTopic(topic string) {
 		return nil
 	})
 	delete(u.want.logs, place{topic, 0})
-	u.want.deleted = append(u.want.deleted, topic)
+	u.want.absent = append(u.want.absent, topic)
 }
 
 // batches makes n batches of 20 records with unique keys, headers, compressible values
@@ -324,6 +330,9 @@ func (u *upgrade) setBrokerConfigs() {
 		for _, name := range []string{"group.share.max.session.timeout.ms", "group.share.session.timeout.ms"} {
 			all[name] = fmt.Sprint(beyondTheTest.Milliseconds())
 		}
+	}
+	if u.hasLevel7() {
+		all[config.AutoLeaderRebalance], all[config.ProducerExpiration] = "true", "172800000"
 	}
 	set(all)
 	set(second, 2)
