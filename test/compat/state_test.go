@@ -21,7 +21,7 @@ import (
 
 var (
 	// backgroundKey matches the keys that nodes write at times of their own.
-	backgroundKey = regexp.MustCompile(`^/\w+/default/((nodes|leader|status|status-pages|disks|shards|deleted)/|\w+-ids$|security(-enforced)?$)`)
+	backgroundKey = regexp.MustCompile(`^/\w+/default/((nodes|leader|status|status-pages|disks|shards|deleted)/|\w+-ids$|store-signs$|security(-enforced)?$)`)
 	ended         = regexp.MustCompile(`"state":"(done|refused|failed|cancelled)"`)
 	mirrorRequest = regexp.MustCompile(`"(promote|delete)":`)
 	withUnit      = regexp.MustCompile(`":"\d+([smhd]|[KMG]iB)"`) // which the controller converts
