@@ -182,7 +182,7 @@ func (n *Node) openDashboard() error {
 		return err
 	}
 	n.dashboard, err = dashboard.New(dashboard.Options{
-		Node: n.ID, Version: n.cfg.Version, View: n.store.View, Look: n.admin.Overview, Changed: n.changes.Wait, Winners: n.admin.Controllers,
+		Node: n.ID, Version: n.cfg.Version, Look: n.admin.Overview, Changed: n.changes.Wait, Winners: n.admin.Controllers,
 		Brokers: func() []string {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs

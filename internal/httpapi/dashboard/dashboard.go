@@ -30,8 +30,6 @@ type Options struct {
 	Version string
 	// Look returns the cluster as the node sees it. It must not block.
 	Look func() Look
-	// View returns the metadata alone. It is needed with a Gate.
-	View func() *cluster.View
 	// Changed returns a channel that is closed when something may have changed that
 	// Look shows. Default: nothing is known before the next tick.
 	Changed func() <-chan struct{}
