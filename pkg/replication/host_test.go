@@ -473,6 +473,7 @@ func TestSnapshotsWhileSending(t *testing.T) {
 	h.open(1, 1)
 	h.propose(strings.Repeat("x", 64<<10))
 	g := h.group[1]
+	g.host.cfg.TrailingBytes = 1 // so that a snapshot frees something
 	_, bytes := g.store.(sized).Size()
 	for _, c := range []struct {
 		followers int32

@@ -254,7 +254,8 @@ func (h *Host) dueSnapshots() []*Group {
 		} else if h.cfg.Space != nil {
 			bytes, limit = g.credits.written.Load()-g.snapshotAt.Load(), min(limit, 2*h.logShare())
 		}
-		if bytes > limit || g.replica == pinning || pinning != 0 && g.outlived(h.cfg.WALSizeLimit/4) > 0 || g.wanted.due(time.Now(), pause) {
+		inTheWay := bytes > limit || g.replica == pinning || pinning != 0 && g.outlived(h.cfg.WALSizeLimit/4) > 0
+		if inTheWay && g.snapshotFrees() || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
 		}
 	}
@@ -266,13 +267,25 @@ func (h *Host) dueSnapshots() []*Group {
 	return sorted
 }
 
+// snapshotFrees reports whether a snapshot would release an entry now. It keeps the trailing entries, and
+// those that are not applied yet.
+func (g *Group) snapshotFrees() bool {
+	s, ok := g.store.(sized)
+	if !ok {
+		return true
+	}
+	first, err := g.store.FirstIndex()
+	entries, _ := s.Size()
+	return err != nil || first <= g.applied.Load() && entries > g.trailing(s)
+}
+
 // leastSnapshot is the live log in bytes below which a snapshot frees too
 // little to be worth its fsyncs.
 const leastSnapshot = 64 << 10
 
 // snapshotLimit is the size of a group's live log above which it is due. When what
 // is used of the whole log is past crowdedFrom each group has a share only, and the one
-// that pins the oldest file is due in any case.
+// that pins the oldest file is due whatever its size.
 func (h *Host) snapshotLimit(groups, weight int) (limit int64, pinning uint64) {
 	limit = h.cfg.SnapshotBytes
 	if h.wal == nil {

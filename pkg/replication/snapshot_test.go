@@ -16,6 +16,7 @@ func TestWhichSnapshotsAreDue(t *testing.T) {
 		for id := uint64(1); id <= 3; id++ { // with id times 64 KiB
 			g := &Group{host: host, replica: id, raft: new(raft.Raft), store: sharedStore{host.wal.Group(id)}}
 			host.groups[id] = g
+			g.applied.Store(2 * id)
 			for i := range 2 * id {
 				must(t, g.store.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 32<<10-56)}))
 			}
@@ -50,7 +51,25 @@ func TestWhichSnapshotsAreDue(t *testing.T) {
 		large.stopped.Store(&io.EOF)
 		must(t, host.groups[2].store.DeleteRange(1, 4))
 		must(t, large.store.DeleteRange(1, 1))
-		f(1) // it pins the oldest file
+		f() // the small one pins the oldest file, but a snapshot would keep all its entries
+		host.cfg.TrailingBytes = 32 << 10
+		f(1)
+		small.applied.Store(0)
+		f()
+	})
+}
+
+func TestSnapshotThatFreesNothingIsNotRepeated(t *testing.T) {
+	stepped(t, 1, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		h.propose(strings.Repeat("x", 3*leastSnapshot))
+		host := &Host{wal: g.host.wal, groups: map[uint64]*Group{g.replica: g}, cfg: Config{SnapshotBytes: leastSnapshot, WALSizeLimit: 1 << 30}}
+		g.host.cfg.TrailingBytes = leastSnapshot
+		equal(t, len(host.dueSnapshots()), 1)
+		must(t, g.Snapshot())
+		equal(t, len(host.dueSnapshots()), 0) // the last entry stays, although it exceeds the limit
+		h.propose("next")
+		equal(t, len(host.dueSnapshots()), 1)
 	})
 }
 
