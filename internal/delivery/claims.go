@@ -12,6 +12,9 @@ import (
 // A record's last delivery is alone in its member, so that a crash exhausts no other record. Members
 // fetch ahead, and from several nodes. So a node first claims the member: all nodes stop delivering to it,
 // and the claim is granted once it holds nothing. Of several claims, that of the lowest node id counts.
+//
+// A member whose lock has expired in any partition is overdue, and gets no last delivery. It may only have lost
+// a response, so its claims are suspended meanwhile: they stop nothing, and it passes over last deliveries.
 
 // unusedClaimLife is how long a member has to fetch a last delivery that is ready for it.
 const unusedClaimLife = 2 * time.Second
@@ -37,6 +40,8 @@ type claim struct {
 	asked  chan struct{} // closed when the peers have first replied
 	heard  time.Time     // when all of them last did, or made; only exchangeClaims uses it
 	lapsed atomic.Bool
+	// suspended is set while the member is overdue. Only exchangeClaims changes it, under w.mu and claims.mu.
+	suspended atomic.Bool
 
 	// Guarded by claims.mu.
 	granted bool // the member holds nothing at the peers
@@ -80,6 +85,12 @@ func (cs *claims) of(m member) *claim {
 	return cs.own[m]
 }
 
+// suspended reports whether this node's claim on a member waits for that member's expired records.
+func (cs *claims) suspended(m member) bool {
+	c := cs.of(m)
+	return c != nil && c.suspended.Load()
+}
+
 func (cs *claims) add(c *claim) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -109,7 +120,7 @@ func (cs *claims) allow(w *window, m member, last bool) bool {
 			return false
 		}
 	}
-	if c := cs.own[m]; c != nil {
+	if c := cs.own[m]; c != nil && !c.suspended.Load() {
 		return c.lapsed.Load() || last && c.w == w && c.granted
 	}
 	return !last
@@ -238,18 +249,20 @@ func (s *Service) review(c *claim, waits bool) {
 	}
 }
 
-// busy reports whether a member may be working on records of this node.
-func (s *Service) busy(m member) bool {
+// work reports whether a member may be working on records of this node, and whether some of those have expired.
+func (s *Service) work(m member) (busy, overdue bool) {
 	settings := s.opts.Settings(m.Group)
 	for _, w := range s.windowsOf(m.Group) {
 		w.mu.Lock()
-		busy := w.locks.Busy(settings, m.ID)
+		busy, overdue = busy || w.locks.Busy(settings, m.ID), overdue || w.locks.Overdue(m.ID)
 		w.mu.Unlock()
-		if busy {
-			return true
-		}
 	}
-	return false
+	return busy, overdue
+}
+
+func (s *Service) busy(m member) bool {
+	busy, _ := s.work(m)
+	return busy
 }
 
 // wake has a group's waiting fetches try again.

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // A node sends all of its claims to all peers when they change, and repeats that while it has any. The
-// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer.
+// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer. If the
+// notices ask for it, the reply goes on to say for each whether the member is overdue there. Release 0.4.0 does neither.
 const (
 	minClaimPause = 5 * time.Millisecond // between messages; it doubles up to sweepInterval
 	claimTimeout  = time.Second
@@ -24,7 +27,8 @@ type notice struct {
 	member
 	New        bool `json:"new,omitempty"`
 	Delivering bool `json:"delivering,omitempty"` // its latest delivery is recent
-	Lapsed     bool `json:"lapsed,omitempty"`
+	Lapsed     bool `json:"lapsed,omitempty"`     // or suspended: the claim stops no delivery
+	AskOverdue bool `json:"ask_overdue,omitempty"`
 }
 
 // Peers carry a node's claims to the other nodes.
@@ -59,11 +63,14 @@ func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
 			s.wake(m.Group)
 		}
 	}
-	busy := make([]bool, len(notices))
+	reply := make([]bool, len(notices))
 	for i, n := range notices {
-		busy[i] = s.busy(n.member) || s.claims.leaving(n.member)
+		busy, overdue := s.work(n.member)
+		if reply[i] = busy || s.claims.leaving(n.member); n.AskOverdue {
+			reply = append(reply, overdue)
+		}
 	}
-	return json.Marshal(busy)
+	return json.Marshal(reply)
 }
 
 func (cs *claims) replace(node int32, next peerClaims) (before map[member]notice) {
@@ -103,22 +110,37 @@ func (cs *claims) encode(own []*claim) []byte {
 	defer cs.mu.Unlock()
 	notices := make([]notice, len(own))
 	for i, c := range own {
-		notices[i] = notice{c.member, time.Since(c.made) < unusedClaimLife, time.Since(c.deliveredAt) < unusedClaimLife, c.lapsed.Load()}
+		notices[i] = notice{
+			member: c.member, New: time.Since(c.made) < unusedClaimLife, Delivering: time.Since(c.deliveredAt) < unusedClaimLife,
+			Lapsed: c.lapsed.Load() || c.suspended.Load(), AskOverdue: true,
+		}
 	}
 	msg, _ := json.Marshal(notices) // it has only strings and booleans
 	return msg
 }
 
-// settle stores the peers' verdict on a claim.
-func (cs *claims) settle(c *claim, granted bool) {
+// settle stores the verdict of all nodes on a claim, and reports whether that has suspended it. A member that
+// holds its last delivery stays claimed.
+func (cs *claims) settle(c *claim, settings share.Settings, idle, overdue bool) (suspends bool) {
+	c.w.mu.Lock()
+	defer c.w.mu.Unlock()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	c.granted = granted
+	is := overdue && !c.w.locks.HoldsLast(settings, c.ID)
+	was := c.suspended.Swap(is)
+	c.granted = idle && !was // otherwise the peers are still delivering to the member
+	if is || was {
+		c.progressAt = time.Now()
+	}
+	if is != was {
+		cs.changedLocked()
+	}
 	select {
 	case <-c.asked:
 	default:
 		close(c.asked)
 	}
+	return is && !was
 }
 
 // exchangeClaims keeps the peers informed, and ends outdated claims, until ctx ends.
@@ -147,17 +169,22 @@ func (s *Service) exchangeClaims(ctx context.Context) {
 
 func (s *Service) announce(ctx context.Context, own []*claim) {
 	replies := s.askPeers(ctx, own)
-	missing := func(busy []bool) bool { return len(busy) != len(own) }
+	missing := func(reply []bool) bool { return len(reply) != len(own) && len(reply) != 2*len(own) }
 	for i, c := range own {
 		if !slices.ContainsFunc(replies, missing) {
 			c.heard = time.Now()
 		}
-		s.claims.settle(c, !slices.ContainsFunc(replies, func(busy []bool) bool {
-			if missing(busy) {
+		idle := !slices.ContainsFunc(replies, func(reply []bool) bool {
+			if missing(reply) {
 				return time.Since(c.heard) < claimLease
 			}
-			return busy[i]
-		}))
+			return reply[i]
+		})
+		_, overdue := s.work(c.member)
+		overdue = overdue || slices.ContainsFunc(replies, func(reply []bool) bool { return len(reply) == 2*len(own) && reply[len(own)+i] })
+		if s.claims.settle(c, s.opts.Settings(c.Group), idle, overdue) {
+			s.wake(c.Group)
+		}
 		ready := s.claims.allow(c.w, c.member, true) && !s.busy(c.member)
 		if s.review(c, !ready); ready {
 			c.w.waiters.Ring()

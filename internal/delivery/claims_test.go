@@ -112,7 +112,8 @@ func TestClosingMemberGetsNoLastDelivery(t *testing.T) {
 
 // expireLocks ends the deliveries as if their time had run out.
 func (r *rig) expireLocks() {
-	w := r.service.all()[0]
+	w, err := r.service.window(r.p, "g")
+	r.must(err)
 	w.mu.Lock()
 	changes := w.locks.Expire(r.settings, time.Now().Add(r.settings.LockDuration))
 	w.mu.Unlock()
@@ -141,6 +142,71 @@ func TestClaimDoesNotStopAnOverdueMember(t *testing.T) {
 		a.must(a.acknowledge(offset, share.Accept))
 	}
 	b.waitFor(0, 1)
+}
+
+// loseResponse has the member fetch records from a and lose them, and then expects the fresh records of b to
+// pass its last delivery.
+func loseResponse(a, b *rig) {
+	a.expect(0, 1, 2)
+	b.expect()
+	a.expireLocks()
+	b.waitFor(1, 3)
+	for offset := range int64(2) {
+		b.must(b.acknowledge(1+offset, share.Accept))
+	}
+	b.expect()
+	a.waitFor(0, 3)
+	for offset := range int64(3) {
+		a.must(a.acknowledge(offset, share.Accept))
+	}
+	b.waitFor(0, 1)
+	a.write(partition.Write{Batch: batchOf(1, 1)})
+	a.expect()
+}
+
+func TestMemberThatIsOverdueAtAPeerGetsOtherRecords(t *testing.T) {
+	a, b, _ := newPair(t, 0, 1)
+	loseResponse(a, b)
+}
+
+func TestMemberThatIsOverdueInAnotherPartitionGetsOtherRecords(t *testing.T) {
+	t.Parallel()
+	a, b := newRig(t, nil), newRig(t, nil)
+	b.service = a.service
+	a.write(partition.Write{Batch: batchOf(3, 1)})
+	b.write(partition.Write{Batch: batchOf(3, 1)})
+	w, err := b.service.window(b.p, "g")
+	b.must(err)
+	b.must(<-w.commit(share.Ranges{{End: 1, Deliveries: b.settings.DeliveryLimit - 1}}))
+	go a.service.Run(t.Context())
+	loseResponse(a, b)
+}
+
+func TestPassedOverRecordDoesNotFillTheWindow(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.settings.Window = 3
+	r.write(partition.Write{Batch: batchOf(1, 1)})
+	w, err := r.service.window(r.p, "g")
+	r.must(err)
+	r.must(<-w.commit(share.Ranges{{End: 1, Deliveries: r.settings.DeliveryLimit - 1}}))
+	suspended := &claim{member: member{"g", "m"}, w: w, usedAt: time.Now().Add(time.Hour), progressAt: time.Now()}
+	suspended.suspended.Store(true)
+	r.service.claims.add(suspended)
+	for offset := range int64(10) {
+		r.write(partition.Write{Batch: batchOf(1, 1)})
+		r.expect(1 + offset)
+		r.must(r.acknowledge(1+offset, share.Accept))
+	}
+}
+
+func TestEarlierReleaseGetsTheReplyThatItExpects(t *testing.T) {
+	a, _, _ := newPair(t, 0, 0)
+	a.expect(0, 1, 2)
+	a.expireLocks()
+	if reply, err := a.service.HandleClaims(2, []byte(`[{"group":"g","id":"m"}]`)); string(reply) != "[true]" {
+		t.Errorf("got %s, %v", reply, err)
+	}
 }
 
 // ageClaim makes the claim old enough to lapse.

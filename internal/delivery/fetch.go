@@ -61,8 +61,9 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 	}
 	settings := s.opts.Settings(f.Group)
 	w.waiters.add(f.Bell) // before the state is read, so that no change is missed
-	offset, last, ok, err := w.next(f, settings)
 	m := member{f.Group, f.Member}
+	f.Overdue = s.claims.suspended(m)
+	offset, last, ok, err := w.next(f, settings)
 	f.Isolated = ok && last
 	if admitted, readErr := s.admit(w, m, offset, f.Isolated); !admitted || !ok {
 		return Acquired{Elsewhere: s.claims.activeElsewhere(m)}, cmp.Or(err, readErr)
@@ -121,7 +122,7 @@ func (w *window) next(f Fetch, s share.Settings) (offset int64, last, ok bool, e
 	w.mu.Lock()
 	g, o, err := w.stateLocked()
 	if err == nil && g.Start != share.Unset {
-		f.Isolated = !w.locks.Overdue(f.Member) && w.locks.LastIsNext(g, s)
+		f.Isolated = !f.Overdue && !w.locks.Overdue(f.Member) && w.locks.LastIsNext(g, s)
 		a := w.locks.Acquire(g, s, f.Request, g.Start, w.p.Shares().Scarce(), f.Arrived)
 		offset, ok = a.Next()
 		w.p.Watch(&w.waiters, o, true)

@@ -18,6 +18,9 @@ type Request struct {
 	Accompanied bool
 	// Isolated says that the member has no other records. It gets a last delivery, which no other request does, or nothing.
 	Isolated bool
+	// Overdue says that the member may still be working on expired records of another partition. As with
+	// Locks.Overdue, it passes over last deliveries, which then do not count towards the window.
+	Overdue bool
 }
 
 // An Acquisition locks offsets for one Request, batch by batch.
@@ -41,12 +44,13 @@ type Acquisition struct {
 // Acquire begins an acquisition of batches that were read at the offset from. With scarce, it takes only
 // offsets whose acknowledgement lets the state shrink or stay small.
 func (l *Locks) Acquire(g *Group, s Settings, r Request, from int64, scarce bool, now time.Time) Acquisition {
+	r.Overdue = !r.Isolated && (r.Overdue || l.Overdue(r.Member))
 	a := Acquisition{request: r, locks: l, group: g, settings: s, deadline: now.Add(s.LockDuration), next: from}
 	base, known := g.Start, g.Start+1
 	if n := len(g.Ranges); n > 0 {
 		base, known = min(base, g.Ranges[0].First), max(known, g.Ranges[n-1].End)
 	}
-	if a.window = base + s.Window; s.Backoff > 0 || g.Start < g.Redrives.End {
+	if a.window = base + s.Window; s.Backoff > 0 || g.Start < g.Redrives.End || r.Overdue && l.LastIsNext(g, s) {
 		a.window = g.sparseWindow(s.Window)
 	}
 	if scarce {
@@ -67,7 +71,7 @@ func (a *Acquisition) Next() (offset int64, ok bool) {
 // free returns the next range to consider.
 func (a *Acquisition) free() Range {
 	r := a.locks.free(a.group, a.next)
-	for a.settings.last(int(r.Deliveries)+1) && !a.request.Isolated && a.locks.Overdue(a.request.Member) {
+	for a.request.Overdue && a.settings.last(int(r.Deliveries)+1) {
 		a.next = r.End // so that Offer does not take it for a gap
 		r = a.locks.free(a.group, a.next)
 	}

@@ -43,9 +43,9 @@ func deliverable(offset int64) bool { return offset/5%7 != 6 && offset/5%4 != 2 
 func (m *model) group() *Group { return m.state.Group("g") }
 
 // inWindow counts the offsets below end that take up room in the window.
-func (m *model) inWindow(end int64) (n int64) {
+func (m *model) inWindow(end int64, passesOver bool) (n int64) {
 	for _, c := range m.cells[min(m.group().Start, end):end] {
-		if m.settings.Backoff == 0 || c.deliveries == 0 || c.status.Archiving() {
+		if m.settings.Backoff == 0 && !passesOver || c.deliveries == 0 || c.status.Archiving() {
 			n++
 		}
 	}
@@ -53,6 +53,7 @@ func (m *model) inWindow(end int64) (n int64) {
 }
 
 func (m *model) fetch(r Request, scarce bool) Acquisition {
+	passesOver := !r.Isolated && (r.Overdue || m.locks.Overdue(r.Member)) && m.locks.LastIsNext(m.group(), m.settings)
 	a := m.locks.Acquire(m.group(), m.settings, r, m.group().Start, scarce, m.now)
 	from, more := a.Next()
 	for first := from / 5 * 5; more && first < int64(len(m.cells)); first += 5 {
@@ -68,7 +69,7 @@ func (m *model) fetch(r Request, scarce bool) Acquisition {
 		for o := got.First; o < got.End; o++ {
 			c := &m.cells[o]
 			if *c != (cell{deliveries: got.Deliveries - 1}) || !deliverable(o) || o < m.logStart || a.Records > r.MaxRecords+slack ||
-				got.Deliveries == 1 && m.inWindow(o) >= m.settings.Window+slack || m.now.Before(m.due[o]) ||
+				got.Deliveries == 1 && m.inWindow(o, passesOver) >= m.settings.Window+slack || m.now.Before(m.due[o]) ||
 				got.Deliveries == m.settings.DeliveryLimit && (a.Records > 1 || r.Accompanied || !r.Isolated) {
 				m.Fatalf("%+v acquired %v, and offset %d is %+v", r, a.Acquired, o, *c)
 			}
@@ -162,7 +163,7 @@ func (m *model) step() {
 	member, r := fmt.Sprint(m.rnd.IntN(2)), m.rnd
 	switch n := r.IntN(40); {
 	case n < 7:
-		m.fetch(Request{member, 1 + r.Int64N(15), r.Int64N(9), r.IntN(2) == 0, r.IntN(4) == 0, r.IntN(4) == 0}, r.IntN(9) == 0)
+		m.fetch(Request{member, 1 + r.Int64N(15), r.Int64N(9), r.IntN(2) == 0, r.IntN(4) == 0, r.IntN(4) == 0, n == 0}, r.IntN(9) == 0)
 	case n < 15:
 		first := min(max(m.group().Start-4+r.Int64N(20), 0), int64(len(m.cells)-4))
 		a := Ack{First: first, Last: first + r.Int64N(4)}
