@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -84,7 +85,7 @@ func (c *creator) cut(ctx context.Context, m *Manifest) error {
 	until := time.Now().Add(c.opts.LeaderWait)
 	for attempt, lease := 1, firstLease; ; attempt, lease = attempt+1, min(2*lease, lastLease) {
 		held, err := c.tryCut(ctx, m, lease)
-		if err == nil || final(err) || errors.Is(err, errNoHolds) || attempt >= minAttempts && time.Now().After(until) {
+		if !clientutil.Retriable(err) || errors.Is(err, errNoHolds) || attempt >= minAttempts && time.Now().After(until) {
 			return err
 		}
 		if err := pace.Sleep(ctx, max(retryAfter, 2*held)); err != nil {

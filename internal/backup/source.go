@@ -61,7 +61,7 @@ func (s *source) fetch(ctx context.Context, topic, topicID string, partition int
 	until := time.Now().Add(patience)
 	for {
 		data, start, end, err = s.fetchOnce(ctx, topic, topicID, partition, offset)
-		if err == nil || errors.Is(err, errOutOfRange) || final(err) || ctx.Err() != nil || time.Now().After(until) {
+		if !clientutil.Retriable(err) || errors.Is(err, errOutOfRange) || ctx.Err() != nil || time.Now().After(until) {
 			return data, start, end, err
 		}
 		s.forget(topic)

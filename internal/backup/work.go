@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/time/rate"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -75,7 +76,7 @@ func retry(ctx context.Context, try func() error) error {
 	until := time.Now().Add(patience)
 	for {
 		err := try()
-		if err == nil || final(err) || ctx.Err() != nil || time.Now().After(until) {
+		if !clientutil.Retriable(err) || ctx.Err() != nil || time.Now().After(until) {
 			return err
 		}
 		if pace.Sleep(ctx, retryAfter) != nil {

@@ -5,16 +5,14 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // KafkaCode returns the Kafka error in an error, or nil.
 func KafkaCode(err error) *kerr.Error {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-		err = shards.Errs[0].Err
-	}
-	code, _ := errors.AsType[*kerr.Error](err)
+	code, _ := errors.AsType[*kerr.Error](clientutil.FirstShardError(err))
 	return code
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
@@ -54,7 +53,7 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		switch g, err := knownGroup(ctx, adm, c.shareGroup); {
 		case errors.Is(err, errNoGroup):
 			fmt.Fprintf(cmd.ErrOrStderr(), "note: share group %q is new; it starts at the end unless its share.auto.offset.reset is set\n", c.shareGroup)
-		case errors.Is(err, os.ErrDeadlineExceeded), kerr.IsRetriable(err): // the member waits for a coordinator
+		case clientutil.Retriable(err) && cmd.Context().Err() == nil: // the member waits for a coordinator
 		case err != nil:
 			return err
 		case g.Type != clientutil.Share:

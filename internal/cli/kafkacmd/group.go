@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -84,7 +82,7 @@ func groupTable(w io.Writer, groups []listedGroup) {
 
 // knownGroup describes a group that must exist.
 func knownGroup(ctx context.Context, adm *kadm.Client, name string) (clientutil.Group, error) {
-	g, err := awaitGroup(ctx, adm, name)
+	g, err := clientutil.DescribeGroup(ctx, adm, name)
 	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return g, unknownGroup(ctx, adm, name)
@@ -92,22 +90,6 @@ func knownGroup(ctx context.Context, adm *kadm.Client, name string) (clientutil.
 		return g, fmt.Errorf("describe group %q: %w", name, clientutil.Explain(err, g.ErrMessage))
 	}
 	return g, nil
-}
-
-// awaitGroup describes a group. During its coordinator's election, a node holds FindCoordinator for longer than
-// this client waits, and franz-go does not repeat that request.
-func awaitGroup(ctx context.Context, adm *kadm.Client, name string) (clientutil.Group, error) {
-	for began := time.Now(); ; {
-		described, err := clientutil.DescribeGroups(ctx, adm, name)
-		if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-			err = shards.Errs[0].Err
-		} else if err == nil {
-			err = described[name].Err
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil || time.Since(began) > cmdutil.BrokerTimeout {
-			return described[name], err
-		}
-	}
 }
 
 var errNoGroup = errors.New("does not exist")

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
 
@@ -115,7 +116,7 @@ func AwaitLeaders(ctx context.Context, adm *kadm.Client, topic string) (topicInf
 	defer poll.Stop()
 	for {
 		details, err := adm.ListTopics(ctx, topic)
-		if err != nil {
+		if err != nil && (!clientutil.Retriable(err) || ctx.Err() != nil) {
 			return topicInfo{Name: topic}, fmt.Errorf("its leaders can't be determined: %w", err)
 		}
 		t := details[topic]

@@ -25,7 +25,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
@@ -164,10 +163,7 @@ func (r *run) rounds(ctx context.Context, queues []*queue) error {
 
 // temporary reports whether there is an error that another attempt may not meet.
 func temporary(err error) bool {
-	if code, ok := errors.AsType[*kerr.Error](err); ok {
-		return code.Retriable
-	}
-	return err != nil && !errors.Is(err, ErrMissing) && !errors.As(err, new(lasting))
+	return clientutil.Retriable(err) && !errors.Is(err, ErrMissing) && !errors.As(err, new(lasting))
 }
 
 // lasting marks an error as not temporary.

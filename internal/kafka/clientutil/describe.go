@@ -34,6 +34,16 @@ type Group struct {
 	ErrMessage string
 }
 
+// DescribeGroup describes one group of any type. The error includes the group's own.
+func DescribeGroup(ctx context.Context, adm *kadm.Client, name string) (g Group, err error) {
+	err = AwaitCoordinator(ctx, func() error {
+		described, err := DescribeGroups(ctx, adm, name)
+		g = described[name]
+		return cmp.Or(err, g.Err)
+	})
+	return g, err
+}
+
 // DescribeGroups describes groups of any type. With an error, some are left out.
 func DescribeGroups(ctx context.Context, adm *kadm.Client, names ...string) (map[string]Group, error) {
 	classic, err := adm.DescribeGroups(ctx, names...)
@@ -70,9 +80,7 @@ func describeMissing[M ~map[string]G, G any](ctx context.Context, all map[string
 
 // lacksAPI reports whether a node or the feature level is too old for a request. kgo does not export its error.
 func lacksAPI(err error) bool {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-		err = shards.Errs[0].Err
-	}
+	err = FirstShardError(err)
 	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.Contains(err.Error(), "broker is too old")
 }
 

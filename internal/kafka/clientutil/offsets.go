@@ -50,7 +50,10 @@ func (g Group) Offsets(ctx context.Context, adm *kadm.Client) (GroupOffsets, err
 	var o GroupOffsets
 	if g.Type == Share {
 		o = ShareOffsets(ctx, adm, []string{g.Name})[g.Name]
-	} else if o.At, o.Err = adm.FetchOffsets(ctx, g.Name); o.Err == nil {
+	} else if o.Err = AwaitCoordinator(ctx, func() (err error) {
+		o.At, err = adm.FetchOffsets(ctx, g.Name)
+		return err
+	}); o.Err == nil {
 		o.Err = o.At.Error()
 	}
 	return o, o.Err
@@ -92,8 +95,11 @@ func (g Group) DeleteOffsets(ctx context.Context, client *kgo.Client, partitions
 
 // DeleteGroup deletes a group of any type with its offsets.
 func DeleteGroup(ctx context.Context, adm *kadm.Client, name string) error {
-	deleted, err := adm.DeleteGroup(ctx, name)
-	if err = cmp.Or(deleted.Err, err); errors.Is(err, kerr.PolicyViolation) { // older versions of the response have no message
+	err := AwaitCoordinator(ctx, func() error {
+		deleted, err := adm.DeleteGroup(ctx, name)
+		return cmp.Or(deleted.Err, err)
+	})
+	if errors.Is(err, kerr.PolicyViolation) { // older versions of the response have no message
 		return Explain(err, "records of the share group still wait for its dead-letter topic; see raftsman cluster health")
 	}
 	return err

@@ -44,7 +44,7 @@ func (r Redrive) Send(ctx context.Context, client *kgo.Client, group string) (st
 		err = Code(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil && !errors.Is(err, kerr.NonEmptyGroup) {
-		awaitCoordinator(ctx, client, group) // for the next attempt
+		findCoordinator(ctx, client, group) // for the next attempt
 		return nil, err
 	}
 	encoded, understood := tagValue(&resp.UnknownTags, tagRedrive)

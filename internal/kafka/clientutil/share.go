@@ -74,7 +74,7 @@ func SetShareOffsets(ctx context.Context, client *kgo.Client, group string, offs
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	awaitCoordinator(ctx, client, group)
+	findCoordinator(ctx, client, group)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func deleteShareOffsets(ctx context.Context, client *kgo.Client, group string, t
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic})
 	}
-	awaitCoordinator(ctx, client, group)
+	findCoordinator(ctx, client, group)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return err
@@ -105,10 +105,13 @@ func deleteShareOffsets(ctx context.Context, client *kgo.Client, group string, t
 	return err
 }
 
-// awaitCoordinator makes the client find the group's current coordinator, and wait until it has loaded.
+// findCoordinator makes the client find the group's current coordinator, and wait until it has loaded.
 // kgo does neither for the requests that change a share group's offsets.
-func awaitCoordinator(ctx context.Context, client *kgo.Client, group string) {
-	_, _ = kadm.NewClient(client).DescribeShareGroups(ctx, group) // the next request reports what is wrong
+func findCoordinator(ctx context.Context, client *kgo.Client, group string) {
+	_ = AwaitCoordinator(ctx, func() error { // the next request reports what is wrong
+		_, err := kadm.NewClient(client).DescribeShareGroups(ctx, group)
+		return err
+	})
 }
 
 // ConfiguredGroups lists the groups that have settings, whether they exist or not.

@@ -53,13 +53,21 @@ func transactionOf(d kadm.DescribedTransaction) Transaction {
 
 // DescribeTransaction describes one transactional id.
 func DescribeTransaction(ctx context.Context, adm *kadm.Client, id string) (Transaction, error) {
-	all, err := adm.DescribeTransactions(ctx, id)
-	if err = cmp.Or(FirstShardError(err), all[id].Err); errors.Is(err, kerr.TransactionalIDNotFound) {
+	all, err := describeTransactions(ctx, adm, id)
+	if err = cmp.Or(err, all[id].Err); errors.Is(err, kerr.TransactionalIDNotFound) {
 		return Transaction{}, fmt.Errorf("transactional id %q %w; raftsman txn list shows all", id, ErrNoTransaction)
 	} else if err != nil {
 		return Transaction{}, fmt.Errorf("describe transactional id %q: %w", id, err)
 	}
 	return transactionOf(all[id]), nil
+}
+
+func describeTransactions(ctx context.Context, adm *kadm.Client, ids ...string) (all kadm.DescribedTransactions, err error) {
+	err = AwaitCoordinator(ctx, func() (err error) {
+		all, err = adm.DescribeTransactions(ctx, ids...)
+		return err
+	})
+	return all, err
 }
 
 // FirstShardError returns the first cause of a request that failed at several nodes.
@@ -85,9 +93,9 @@ func ListTransactions(ctx context.Context, adm *kadm.Client, producers []int64, 
 	}
 	all := []Transaction{}
 	for ids := range slices.Chunk(listed.TransactionalIDs(), describedAtOnce) {
-		described, err := adm.DescribeTransactions(ctx, ids...)
+		described, err := describeTransactions(ctx, adm, ids...)
 		if err != nil {
-			return nil, fmt.Errorf("describe transactions: %w", FirstShardError(err))
+			return nil, fmt.Errorf("describe transactions: %w", err)
 		}
 		for _, d := range described.Sorted() {
 			switch {
@@ -118,10 +126,13 @@ func AbortTransaction(ctx context.Context, client *kgo.Client, id string) (Trans
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1 // its next producer sets its own
 	for {
-		resp, err := req.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
+		err := AwaitCoordinator(ctx, func() error {
+			resp, err := req.RequestWith(ctx, client)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
 		if err == nil {
 			return t, nil
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -30,8 +31,7 @@ func (r reader) each(ctx context.Context, visit func(*kgo.Record) error) error {
 	for offset, progressed := r.p.From, time.Now(); offset < r.p.End; {
 		records, next, err := r.fetch(ctx, offset)
 		if err != nil || next <= offset {
-			code, isCode := errors.AsType[*kerr.Error](err)
-			if isCode && !code.Retriable || errors.Is(err, errChanged) || time.Since(progressed) > stepTimeout || pace.Sleep(ctx, retryInterval) != nil {
+			if err != nil && !clientutil.Retriable(err) || errors.Is(err, errChanged) || time.Since(progressed) > stepTimeout || pace.Sleep(ctx, retryInterval) != nil {
 				return fmt.Errorf("read offset %d: %w", offset, cmp.Or(err, ctx.Err(), errors.New("the leader sends no records; see raftsman cluster health")))
 			}
 			continue
