@@ -32,6 +32,10 @@ func handler(opts Options, m *metrics) http.Handler {
 			text(w, http.StatusServiceUnavailable, "not ready: "+err.Error())
 			return
 		}
+		if err := opts.Impaired(); err != nil {
+			text(w, http.StatusOK, "ready, although "+err.Error())
+			return
+		}
 		text(w, http.StatusOK, "ready")
 	})
 	probes(mux, opts.Probes)

@@ -54,6 +54,8 @@ type Options struct {
 	// Ready says why the node does not serve, or nil. It must not block.
 	// Default: always ready.
 	Ready func() error
+	// Impaired says what limits a node that is ready, or nil. It must not block, and may be nil.
+	Impaired func() error
 	// Contact is the node's contact with its peers. It must not block, and may be nil.
 	Contact func() health.Contact
 	// MissingCopies checks the files that a node's stop would rely on. It may be nil.
@@ -138,6 +140,9 @@ func New(opts Options) (*Server, error) {
 	}
 	if opts.Alive == nil {
 		opts.Alive = func() error { return nil }
+	}
+	if opts.Impaired == nil {
+		opts.Impaired = func() error { return nil }
 	}
 	if opts.Ready == nil {
 		opts.Ready = func() error { return nil }

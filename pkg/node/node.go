@@ -155,6 +155,8 @@ func (n *Node) Status() string {
 	line := fmt.Sprintf("node %d leads %d partitions and holds %d replicas", n.ID(), n.leaders.Count(), n.replicas.Count())
 	if err := n.availability(); err != nil {
 		line += "; not ready: " + err.Error()
+	} else if err := n.monitor.SpaceError(); err != nil {
+		line += "; " + err.Error()
 	}
 	if !n.store.Connected() {
 		line += "; etcd is unreachable"

@@ -57,7 +57,7 @@ func (n *Node) settle() {
 }
 
 func (n *Node) checkReady() {
-	if n.readiness() == nil {
+	if n.serving() == nil {
 		n.readyOnce.Do(func() {
 			n.log.Info("ready", "node", n.ID(), "kafka", n.kafkaLns[0].Advertised, "http", n.HTTPAddr(), "peer", n.PeerAddr())
 			close(n.ready)
@@ -65,9 +65,21 @@ func (n *Node) checkReady() {
 	}
 }
 
-// readiness says why this node does not serve yet, or nil. A node that was
-// registered once stays ready while etcd is away: it serves data on.
-func (n *Node) readiness() error {
+// readiness says why this node does not serve, or takes no records, or nil. It does not depend on the peers.
+func (n *Node) readiness() error { return cmp.Or(n.operable(), n.monitor.SpaceError()) }
+
+// serving is readiness, except that a full disk counts only while clients have a node with room. A full node
+// still serves consumers, and the commands that free space.
+func (n *Node) serving() error {
+	if n.monitor.NoneHasRoom() {
+		return n.operable()
+	}
+	return n.readiness()
+}
+
+// operable says why this node does not serve yet, or nil. A node that was
+// registered once stays ready while etcd is down, because it keeps serving data.
+func (n *Node) operable() error {
 	registered, settled := n.registrar.EverRegistered(), n.settled.Load()
 	v := n.store.View()
 	// The others know a node that has been here before: when etcd answers, and
@@ -87,15 +99,15 @@ func (n *Node) readiness() error {
 	case !n.host.Healthy():
 		return errors.New("the disk of the write-ahead log does not respond")
 	}
-	return cmp.Or(n.monitor.SpaceError(), n.rollbacks.Readiness())
+	return n.rollbacks.Readiness()
 }
 
 var errCutOff = errors.New("the node has no contact with most other nodes")
 
-// availability says why clients should use another node, or nil. Unlike readiness it depends on the
+// availability says why clients should use another node, or nil. Unlike serving it can fail for lack of
 // peers, so nothing that they need for their own start may wait for it.
 func (n *Node) availability() error {
-	if err := n.readiness(); err != nil || !n.monitor.CutOff() {
+	if err := n.serving(); err != nil || !n.monitor.CutOff() {
 		return err
 	}
 	return errCutOff
@@ -107,7 +119,7 @@ func (n *Node) startup() error {
 	if n.caughtUp.Load() {
 		return nil
 	}
-	if err := n.readiness(); err != nil {
+	if err := n.serving(); err != nil {
 		return err
 	}
 	if err := n.admin.Startup(); err != nil {

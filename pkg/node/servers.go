@@ -74,7 +74,7 @@ func (n *Node) openServers() error {
 		return err
 	}
 	n.gateway, err = httpapi.New(httpapi.Options{
-		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.availability, Alive: n.Alive,
+		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.availability, Impaired: n.monitor.SpaceError, Alive: n.Alive,
 		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
 		Probes:   httpapi.Probes{Startup: n.startup, Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,

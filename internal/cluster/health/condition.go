@@ -43,7 +43,7 @@ type Condition struct {
 	Settings cluster.Stamp `json:"settings,omitzero"`
 	// SettingsOutdated is set while it has missed such a change.
 	SettingsOutdated bool `json:"settings_outdated,omitempty"`
-	// NotReady is set while its /readyz fails for another reason than CutOff.
+	// NotReady is set while it is full, or its /readyz fails for another reason than CutOff.
 	NotReady bool `json:"not_ready,omitempty"`
 	// CutOff is set while its Contact is ContactCutOff.
 	CutOff bool `json:"cut_off,omitempty"`

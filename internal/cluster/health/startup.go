@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
 // Startup returns why the cluster cannot rely on the asked node yet, or nil. Anybody may read the
 // reason, so it names no topic.
 func (in *Input) Startup() error {
-	if c, measured := in.Conditions[in.Self]; !measured || c.NotReady {
+	c, measured := in.Conditions[in.Self]
+	full := c.Space != nil && c.Space.Level >= diskspace.Full // the caller decides whether that counts
+	if !measured || c.NotReady && !full {
 		return errors.New("this node has not told its peers that it is ready")
 	}
 	var silent []int32

@@ -49,7 +49,7 @@ type ProxyOptions struct {
 	Logger    *slog.Logger
 }
 
-// Proxy sends HTTP requests on to nodes that are ready, one after the other.
+// Proxy sends HTTP requests on to nodes that are ready, one after the other. If none is, it uses those that respond.
 type Proxy struct {
 	opts      ProxyOptions
 	transport *http.Transport
@@ -65,6 +65,7 @@ type Proxy struct {
 // target is a node.
 type target struct {
 	up       bool
+	unready  bool      // it responds, but is the last choice
 	minority bool      // it is used only if no other node is ready, and then even if it is not
 	fit      bool      // neither about to go nor slow
 	named    time.Time // last by a seed or a node
@@ -224,8 +225,24 @@ var reads = func() map[string]bool {
 	return all
 }()
 
-// choose picks a node that has not been tried: "" is none.
+// choose picks a node that has not been tried: "" is none. A fault that makes all nodes unready must not
+// keep out the commands that diagnose and repair it.
 func (p *Proxy) choose(tried []string) string {
+	if addr := p.chooseReady(tried); addr != "" || p.Ready() == nil {
+		return addr
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, addr := range slices.Sorted(maps.Keys(p.nodes)) {
+		if p.nodes[addr].unready && !slices.Contains(tried, addr) {
+			return addr
+		}
+	}
+	return ""
+}
+
+// chooseReady is choose among the nodes that are ready or in a minority.
+func (p *Proxy) chooseReady(tried []string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var good, poor, minority []string
@@ -269,9 +286,9 @@ func (p *Proxy) ClusterJSON() any {
 	return struct{}{}
 }
 
-// Ready says why nothing can be sent on, or nil.
+// Ready returns an error while no node is ready.
 func (p *Proxy) Ready() error {
-	if p.choose(nil) == "" {
+	if p.chooseReady(nil) == "" {
 		return errors.New("no node is ready over HTTP")
 	}
 	return nil
@@ -296,7 +313,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 func (p *Proxy) look(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
-	if p.choose(nil) == "" {
+	if p.Ready() != nil {
 		seeds, err := p.opts.Seeds(ctx)
 		if err != nil {
 			p.opts.Logger.Debug("no addresses of nodes", "err", err)
@@ -316,11 +333,12 @@ func (p *Proxy) look(ctx context.Context) {
 			defer p.mu.Unlock()
 			if t := p.nodes[addr]; t != nil {
 				t.up, t.minority = err == nil && resp.Code == http.StatusOK, resp.FromMinority()
+				t.unready = err == nil && resp.Code == http.StatusServiceUnavailable
 			}
 		})
 	}
 	wg.Wait()
-	addr := p.choose(nil)
+	addr := p.chooseReady(nil)
 	if addr == "" {
 		return
 	}
@@ -343,7 +361,9 @@ func (p *Proxy) look(ctx context.Context) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.nodes, func(_ string, t *target) bool { return !t.up && !t.minority && time.Since(t.named) > forgetNode })
+	maps.DeleteFunc(p.nodes, func(_ string, t *target) bool {
+		return !t.up && !t.minority && !t.unready && time.Since(t.named) > forgetNode
+	})
 }
 
 func (p *Proxy) name(addr string, fit bool) {

@@ -48,3 +48,30 @@ func TestProxySendsChangesOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyUsesUnreadyNodesOnlyIfNoneIsReady(t *testing.T) {
+	var ready atomic.Bool
+	node := func(name string) string {
+		return another(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/readyz" && (name != "recovers" || !ready.Load()) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			w.Write([]byte(name))
+		})
+	}
+	seeds := []string{node("unready"), node("recovers")}
+	p, err := NewProxy(ProxyOptions{Seeds: func(context.Context) ([]string, error) { return seeds, nil }, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.transport.CloseIdleConnections()
+	for _, want := range []string{"", "recovers", "recovers"} {
+		ready.Store(want != "")
+		p.look(t.Context())
+		w := httptest.NewRecorder()
+		p.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1/health.json", nil))
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("got %d %q, want a response from %q", w.Code, w.Body, want)
+		}
+	}
+}

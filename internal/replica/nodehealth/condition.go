@@ -134,7 +134,8 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	m.measureStore(&own)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
-	own.CutOff = m.measureContact(now, !own.NotReady) == health.ContactCutOff
+	m.compareRoom(now)
+	own.CutOff = m.measureContact(now, !own.NotReady || m.Full()) == health.ContactCutOff
 	if m.EtcdState != nil {
 		ready, eligible, voters := m.EtcdState()
 		own.Etcd = &health.EtcdMember{Ready: ready, Eligible: eligible, Voters: voters}

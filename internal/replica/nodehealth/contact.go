@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
 // minorityAfter is how long a node must miss half of the cluster before it acts on that.
@@ -14,9 +15,11 @@ const minorityAfter = 5 * time.Second
 
 // contact is how much of the cluster this node exchanges messages with.
 type contact struct {
-	level atomic.Uint32 // a health.Contact
+	level  atomic.Uint32 // a health.Contact
+	noRoom atomic.Bool   // see NoneHasRoom
 
 	// These belong to measureContact.
+	began   time.Time      // of the first measurement
 	started bool           // it has been ready
 	since   time.Time      // when it came into a minority, or zero
 	holders map[int32]bool // of view
@@ -59,6 +62,23 @@ func (m *Monitor) CutOff() bool { return m.Contact() == health.ContactCutOff }
 func (m *Monitor) InContact(peer int32) bool {
 	_, heard := m.conditionOf(peer)
 	return heard && m.Peers.Alive(peer)
+}
+
+// NoneHasRoom reports whether no peer in contact with this node is ready and takes records.
+func (m *Monitor) NoneHasRoom() bool { return m.contact.noRoom.Load() }
+
+// compareRoom is called once a second. After a start, the peers get some time to report.
+func (m *Monitor) compareRoom(now time.Time) {
+	if m.contact.began.IsZero() {
+		m.contact.began = now
+	}
+	m.contact.noRoom.Store(!slices.ContainsFunc(m.Peers.Peers(), func(peer int32) bool {
+		c, heard := m.conditionOf(peer)
+		if !heard || !m.Peers.Alive(peer) {
+			return now.Sub(m.contact.began) < minorityAfter
+		}
+		return !c.NotReady && !c.CutOff && m.Disks.of(peer).Level < diskspace.Full
+	}))
 }
 
 // conditionOf returns a node's condition, if it has reported lately.

@@ -219,7 +219,7 @@ func (d *Disks) judge(replicas []cluster.Replica, inFlight int64, inSync func() 
 	return s
 }
 
-// SpaceError says why the node is not ready, or nil.
+// SpaceError says why the node takes no records, or nil.
 func (m *Monitor) SpaceError() error {
 	switch data, wal := m.Disks.Data.State(), m.Disks.WAL.State(); {
 	case data.FewInodes || wal.FewInodes:
