@@ -76,6 +76,8 @@ type Node struct {
 	// why it does not. Both are empty on a node without tiered storage.
 	StoreID    string `json:"store_id,omitempty"`
 	StoreError string `json:"store_error,omitempty"`
+	// Flags are those that should be the same on all nodes, by name. Releases up to 0.4.0 send none.
+	Flags map[string]string `json:"flags,omitempty"`
 
 	Lease       int64 `json:"-"`
 	ModRevision int64 `json:"-"`

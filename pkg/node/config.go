@@ -454,7 +454,7 @@ type Groups struct {
 	MaxSize int
 	// OffsetsRetention is how long committed offsets outlive the use of their
 	// group (--offsets-retention) [offsets.retention.minutes]. Default 7 days;
-	// negative (0 for the flag): for ever.
+	// negative (0 for the flag): for ever. The longest among the nodes applies.
 	OffsetsRetention time.Duration
 	// OffsetsRetentionCheck is how often offsets are looked at for expiry
 	// (--offsets-retention-check-interval)

@@ -16,6 +16,9 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
 	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
 	c.Reached = n.expiryTime("offsets.retention.minutes")
+	if _, set := dynamicNumber(brokers, "offsets.retention.minutes"); !set {
+		c.LongestRetention = func(own time.Duration) time.Duration { return n.retention(cluster.FlagOffsetsRetention, own) }
+	}
 	c.Monotonic = time.Now
 	return c
 }

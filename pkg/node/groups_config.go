@@ -47,13 +47,21 @@ func (g Groups) static(set func(name, value string)) {
 	}
 }
 
+// dynamicNumber returns a broker setting, and whether it is valid and overrides the flag.
+func dynamicNumber(b config.Brokers, name string) (n int64, set bool) {
+	e, ok := b.Broker(name)
+	if !ok || e.Source != config.DynamicBroker && e.Source != config.DynamicDefaultBroker || e.Def.Check(e.Value) != nil {
+		return 0, false
+	}
+	return config.Number(e.Value), true
+}
+
 // altered is the machine's configuration with what was altered while nodes ran.
 func (g Groups) altered(b config.Brokers) group.Config {
 	c := g.machine()
 	dynamic := func(name string, apply func(n int64)) {
-		e, ok := b.Broker(name)
-		if ok && (e.Source == config.DynamicBroker || e.Source == config.DynamicDefaultBroker) && e.Def.Check(e.Value) == nil {
-			apply(config.Number(e.Value))
+		if n, set := dynamicNumber(b, name); set {
+			apply(n)
 		}
 	}
 	duration := func(name string, unit time.Duration, d *time.Duration) {

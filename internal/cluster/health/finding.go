@@ -93,7 +93,7 @@ func Assess(in Input) Report {
 	}
 	for _, check := range []func(*Input) []Finding{
 		frozen, cutOff, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, clocks, wishes, lagging, wiped, rolledBack, splits,
-		etcdAway, etcdFaults, noWinner, disk, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
+		etcdAway, etcdFaults, noWinner, disk, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, differingFlags, security, auditLogs,
 		storeIdentities, storeClone, earlyEvictions, problems, pausedMirrors, unfinishedSwitches,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)

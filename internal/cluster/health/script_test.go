@@ -80,6 +80,11 @@ func (w *world) do(t *testing.T, line string) string {
 	case "node":
 		id := number(t, args[0])
 		v.Nodes[id] = cluster.Node{Node: id, Incarnation: or(opts["inc"], "i"), State: or(opts["state"], cluster.StateReady), HTTP: fmt.Sprintf("n%d:8080", id), Peer: fmt.Sprintf("n%d:7070", id), Version: opts["version"], Rack: opts["rack"], EtcdMember: opts["member"]}
+		if flag, value, ok := strings.Cut(opts["flag"], ":"); ok {
+			n := v.Nodes[id]
+			n.Flags = map[string]string{flag: value}
+			v.Nodes[id] = n
+		}
 		if ms := opts["slow"]; ms != "" {
 			n := v.Nodes[id]
 			n.SlowDiskMS = int64(number(t, ms))

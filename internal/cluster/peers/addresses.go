@@ -30,7 +30,7 @@ func (p *Directory) learn(n cluster.Node) (changed bool) {
 	defer p.mu.Unlock()
 	old, known := p.nodes[n.Node]
 	same := known && old.Peer == n.Peer && old.Kafka == n.Kafka && old.HTTP == n.HTTP && old.Incarnation == n.Incarnation &&
-		old.State == n.State && old.EtcdMember == n.EtcdMember && old.Started.Equal(n.Started) && maps.Equal(old.Listeners, n.Listeners)
+		old.State == n.State && old.EtcdMember == n.EtcdMember && old.Started.Equal(n.Started) && maps.Equal(old.Listeners, n.Listeners) && maps.Equal(old.Flags, n.Flags)
 	if n.Lease, n.ModRevision = 0, 0; same {
 		n.Lease, n.ModRevision = old.Lease, old.ModRevision
 	}

@@ -56,6 +56,8 @@ type Config struct {
 	// Reached returns a time that the cluster has reached. No offset expires by a later one, or while it
 	// is the Unix epoch. It may be nil.
 	Reached func() time.Time
+	// LongestRetention returns the retention by which offsets expire, which is at least OffsetsRetention. It may be nil.
+	LongestRetention func(own time.Duration) time.Duration
 	// Monotonic is a clock that never jumps, by which offsets from the future age. It may be nil.
 	Monotonic func() time.Time
 

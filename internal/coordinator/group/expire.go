@@ -20,9 +20,13 @@ import (
 // expireOffsets looks at all groups.
 func (m *Machine) expireOffsets() {
 	m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
+	retention := m.cfg.OffsetsRetention
+	if m.cfg.LongestRetention != nil {
+		retention = m.cfg.LongestRetention(retention)
+	}
 	for _, g := range m.sorted() {
 		m.renewUnfollowed(g)
-		gone := m.expired(g)
+		gone := m.expired(g, retention)
 		m.forget(g, gone, func(err error) {
 			if err == nil && !m.resigned {
 				m.stats.ExpiredOffsets += uint64(len(gone))
@@ -45,7 +49,7 @@ func (m *Machine) buryUnused(g *group) {
 }
 
 // expired lists the offsets whose time has passed, by topic and partition.
-func (m *Machine) expired(g *group) []place {
+func (m *Machine) expired(g *group, retention time.Duration) []place {
 	sighted := g.future
 	g.future = nil
 	since := func(o *offset) int64 { return o.at }
@@ -58,7 +62,7 @@ func (m *Machine) expired(g *group) []place {
 	default:
 		return nil
 	}
-	now, retention := m.now.UnixMilli(), m.cfg.OffsetsRetention
+	now := m.now.UnixMilli()
 	if m.cfg.Reached != nil {
 		now = min(now, m.cfg.Reached().UnixMilli())
 	}
@@ -71,7 +75,7 @@ func (m *Machine) expired(g *group) []place {
 			o := g.offsets[t.Topic][partition]
 			switch {
 			case o.pending > 0 || len(o.undecided) > 0:
-			case m.sight(g, sighted, place{t.Topic, partition}, o, since(o)) && now > 0,
+			case m.sight(g, sighted, place{t.Topic, partition}, o, since(o), retention) && now > 0,
 				o.expires >= 0 && now >= o.expires,
 				o.expires < 0 && retention >= 0 && now-since(o) >= int64(retention/time.Millisecond):
 				gone = append(gone, place{t.Topic, partition})

@@ -12,7 +12,7 @@ type sighting struct {
 
 // sight records an offset in g.future if its retention begins in the future, or did at the last check. It
 // reports whether that was a whole retention ago, which is safe even if the present time is the wrong one.
-func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, begins int64) (expired bool) {
+func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, begins int64, retention time.Duration) (expired bool) {
 	s, known := last[p]
 	if !known || s.committed != o.committed || s.changed != g.changed {
 		if begins <= m.now.UnixMilli() || o.postdated || m.cfg.Monotonic == nil {
@@ -33,5 +33,5 @@ func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, b
 	if o.expires >= 0 {
 		return age.Milliseconds() >= o.expires-o.at
 	}
-	return m.cfg.OffsetsRetention >= 0 && age >= m.cfg.OffsetsRetention
+	return retention >= 0 && age >= retention
 }
