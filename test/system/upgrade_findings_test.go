@@ -47,7 +47,7 @@ func TestFindingsAcrossVersions(t *testing.T) {
 // A plantedProblem is what health must say about a fault, and how to end that.
 type plantedProblem struct {
 	kind       string
-	partitions []string
+	partitions []string // that the release lists; a later version may add some
 	says       []string // the subjects and the cause
 	correct    func()
 }
@@ -109,7 +109,8 @@ func (u *upgrade) finding(id int, kind string) (health.Finding, error) {
 
 func (p plantedProblem) compare(f health.Finding) error {
 	unsaid := slices.ContainsFunc(p.says, func(text string) bool { return !strings.Contains(f.What, text) })
-	if unsaid || f.Severity != health.Degraded || f.Do == "" || !slices.Equal(f.Nodes, []int32{faultyNode}) || !slices.Equal(f.Partitions, p.partitions) {
+	unlisted := slices.ContainsFunc(p.partitions, func(name string) bool { return !slices.Contains(f.Partitions, name) })
+	if unsaid || unlisted || f.Severity != health.Degraded || f.Do == "" || !slices.Equal(f.Nodes, []int32{faultyNode}) {
 		return fmt.Errorf("got %+v, want a degraded finding with a remedy, about node %d and the partitions %v, that says %q", f, faultyNode, p.partitions, p.says)
 	}
 	return nil
