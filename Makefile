@@ -186,13 +186,17 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 simulate: ## a cluster with its operator, then two that switch, in simulated time; RAFTSMAN_HOURS=20 of each, from RAFTSMAN_SEED=1 on
 	for kind in $(or $(RAFTSMAN_SWITCH),0 1); do RAFTSMAN_SWITCH=$$kind $(SIMULATION) -run '^TestSimulation$$' $(ARGS) || exit; done
 
+.PHONY: sweep
+sweep: ## give one node each fault that its seams generate, in simulated time; FAULTS='^file:segment:' for some
+	RAFTSMAN_SWEEP='$(or $(value FAULTS),.)' $(SIMULATION) -run '^TestSweep$$' $(ARGS)
+
 .PHONY: replay
 replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must be identical
 	RAFTSMAN_DRIVER=simulated $(SIMULATION) -run '^TestReplay$$'
 
 # The second tier. The first is .ci/run.
 SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-budgets test-clients-all \
-	test-differential test-bench test-kubernetes ageing test-simulation simulate torture torture-secure
+	test-differential test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure
 
 .PHONY: soak
 soak: ## every other test, with a new seed; takes hours, needs root and can be resumed; SOAK=simulate or SKIP=test-kubernetes chooses stages

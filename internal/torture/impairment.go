@@ -20,6 +20,11 @@ type Impairment struct {
 	Scope Scope
 	// StopsClients allows that clients are not served, and StopsChanges that topics cannot be created.
 	StopsClients, StopsChanges bool
+	// Unnoticed marks a fault that no node can detect, such as a request that never arrives. Only the
+	// cluster's recovery is judged.
+	Unnoticed bool
+	// Possible reports whether a node of this cluster can meet the fault. It may be nil.
+	Possible func() bool
 	// CopyGone reports whether the victim lacks a copy that the cluster counts on. It may be nil.
 	CopyGone func(victim Node) bool
 }

@@ -104,6 +104,35 @@ type run struct {
 // Run runs the workload and the faults against a target, and returns the verdict.
 // An error means that there is none.
 func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
+	checker, err := runWith(ctx, cfg, t, (*run).all)
+	if err != nil {
+		return nil, err
+	}
+	return checker.Verdict()
+}
+
+// RunOnce runs each fault of cfg.Nemesis once and without a workload, for faults that judge the cluster
+// themselves, as the operator's procedures do.
+func RunOnce(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
+	checker, err := runWith(ctx, cfg, t, func(r *run, ctx context.Context, faults []fault) (err error) {
+		r.enough = func() {}
+		rnd := rand.New(rand.NewPCG(r.Seed, 0))
+		for _, f := range faults {
+			_, end, failed := f.begin(ctx, rnd)
+			if err = errors.Join(err, failed); end != nil {
+				err = errors.Join(err, end())
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return checker.Finish(), nil
+}
+
+// runWith returns the checker after it has seen the whole history.
+func runWith(ctx context.Context, cfg Config, t Target, body func(*run, context.Context, []fault) error) (*check.Checker, error) {
 	if len(cfg.Codecs) == 0 {
 		cfg.Codecs = []kgo.CompressionCodec{kgo.Lz4Compression(), kgo.ZstdCompression()}
 	}
@@ -133,7 +162,7 @@ func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 		return nil, err
 	}
 	defer r.hist.Close() // again, after an error
-	if err := r.all(ctx, faults); err != nil {
+	if err := body(r, ctx, faults); err != nil {
 		return nil, err
 	}
 	if err := r.hist.Close(); err != nil {
@@ -141,7 +170,7 @@ func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.checker.Verdict()
+	return r.checker, nil
 }
 
 // saw checks events as they come.

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 )
@@ -27,12 +28,18 @@ const (
 	OpSync        Op = "sync"
 	OpTruncate    Op = "truncate"
 	OpPreallocate Op = "preallocate"
+
+	// Only the hook of NewFailAll sees these.
+	OpVolume Op = "volume"
+	OpSize   Op = "size"
+	OpClose  Op = "close" // closes the file or volume, also if it fails
 )
 
 // Fail is a file system that fails, or hangs, where its hook says so.
 type Fail struct {
 	base FS
 	hook func(op Op, name string) error
+	all  bool
 }
 
 // NewFail wraps base. hook runs before each operation, on the caller's
@@ -43,7 +50,15 @@ func NewFail(base FS, hook func(op Op, name string) error) *Fail {
 	return &Fail{base: base, hook: hook}
 }
 
+// NewFailAll is NewFail with a hook that also sees the operations that read and change nothing on the disk.
+func NewFailAll(base FS, hook func(op Op, name string) error) *Fail {
+	return &Fail{base: base, hook: hook, all: true}
+}
+
 func (f *Fail) check(op Op, name string) error {
+	if !f.all && (op == OpVolume || op == OpSize || op == OpClose) {
+		return nil
+	}
 	if err := f.hook(op, name); err != nil {
 		return &fs.PathError{Op: string(op), Path: name, Err: err}
 	}
@@ -193,4 +208,18 @@ func (f *failFile) Preallocate(size int64) error {
 		return err
 	}
 	return f.File.Preallocate(size)
+}
+
+func (f *failFile) Size() (int64, error) {
+	if err := f.fail.check(OpSize, f.Name()); err != nil {
+		return 0, err
+	}
+	return f.File.Size()
+}
+
+func (f *failFile) Close() error {
+	if err := f.fail.check(OpClose, f.Name()); err != nil {
+		return errors.Join(err, f.File.Close())
+	}
+	return f.File.Close()
 }

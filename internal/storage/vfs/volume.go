@@ -74,6 +74,9 @@ type failVolume struct {
 
 // Volume implements FS.
 func (f *Fail) Volume(dir string) (Volume, error) {
+	if err := f.check(OpVolume, dir); err != nil {
+		return nil, err
+	}
 	v, err := f.base.Volume(dir)
 	if err != nil {
 		return nil, err
@@ -86,6 +89,10 @@ func (v *failVolume) Sync() error {
 		return err
 	}
 	return v.Volume.Sync()
+}
+
+func (v *failVolume) Close() error {
+	return errors.Join(v.fail.check(OpClose, v.dir), v.Volume.Close())
 }
 
 func (v *failVolume) Holds(f File) bool {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,8 +25,12 @@ func impairmentProcedures(site torture.ImpairableSite) []action {
 	for _, dependency := range slices.Sorted(maps.Keys(kinds)) {
 		var left []torture.Impairment
 		all = append(all, action{"impair-" + dependency, func(o *operator, ctx context.Context) error {
+			impossible := func(imp torture.Impairment) bool { return imp.Possible != nil && !imp.Possible() }
+			if left = slices.DeleteFunc(left, impossible); len(left) == 0 {
+				left = shuffled(o.rnd, slices.DeleteFunc(slices.Clone(kinds[dependency]), impossible))
+			}
 			if len(left) == 0 {
-				left = shuffled(o.rnd, slices.Clone(kinds[dependency]))
+				return torture.ErrNotNow
 			}
 			next := left[0]
 			left = left[1:]
@@ -37,67 +40,84 @@ func impairmentProcedures(site torture.ImpairableSite) []action {
 	return all
 }
 
-// impair prefers the leader of an evicted partition as its victim, because that node needs all its dependencies.
+// impair checks that a node with a lasting fault is no worse than one that is off, and that the cluster recovers.
 func (o *operator) impair(ctx context.Context, imp torture.Impairment) error {
-	t, err := o.evictedTopic(ctx)
-	partitions, failed := o.partitions(ctx, o.TopicPrefix+"-evicted")
-	if err = cmp.Or(err, failed, o.await(ctx, o.followRemedies)); err != nil {
-		return err
+	y, err := o.newYardstick(ctx)
+	if err != nil {
+		return fmt.Errorf("before %s: %w", imp.Name, err)
 	}
-	id := pick(o.rnd, append(partitions[0].Replicas, partitions[0].Leader))
-	victim := o.Nodes()[max(0, slices.IndexFunc(o.Nodes(), func(n torture.Node) bool { return n.ID() == id }))]
 	well := slices.DeleteFunc(o.Nodes(), func(n torture.Node) bool {
-		return imp.Scope == torture.AllNodes || imp.Scope == torture.OneNode && n == victim
+		return imp.Scope == torture.AllNodes || imp.Scope == torture.OneNode && n == y.victim
 	})
 	leases := o.leases(ctx, well)
-	end, err := imp.Begin(victim, o.rnd)
+	end, err := imp.Begin(y.victim, o.rnd)
 	if err != nil {
-		return errors.Join(err, o.request(ctx, t))
+		return errors.Join(err, o.repeatTopicRequests(ctx))
 	}
-	served, err := o.endure(ctx, imp, victim, well, t)
+	served, err := y.endure(ctx, imp, well)
 	if now := o.leases(ctx, well); err == nil && !maps.Equal(now, leases) {
 		err = violates(leasesStay, fmt.Errorf("the leases of the well nodes have changed from %x to %x", leases, now))
 	}
-	if err == nil && served {
-		err = o.stopIfApproved(ctx, victim)
+	if err == nil && served && !imp.Unnoticed {
+		err = o.stopIfApproved(ctx, y.victim)
 	}
 	if err = errors.Join(err, end()); err == nil {
-		err = violates(noFalseAlarm, o.await(ctx, o.followRemedies))
+		err = y.checkRecovery(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s of %s: %w", imp.Name, victim, err)
+		return fmt.Errorf("%s of %s: %w", imp.Name, y.victim, err)
 	}
 	o.Record("impairment: "+imp.Name, "", nil)
 	return nil
 }
 
 // endure uses the cluster during an impairment, and judges its health meanwhile.
-func (o *operator) endure(ctx context.Context, imp torture.Impairment, victim torture.Node, well []torture.Node, t *topic) (served bool, err error) {
+func (y *yardstick) endure(ctx context.Context, imp torture.Impairment, well []torture.Node) (served bool, err error) {
 	_ = pace.Sleep(ctx, noticeTime) // the next step fails with ctx
-	reports := o.watchHealth(ctx, well)
+	reports := y.watchHealth(ctx, well)
 	defer reports.stop()
-	gone := imp.CopyGone != nil && imp.CopyGone(victim)
+	gone := imp.CopyGone != nil && imp.CopyGone(y.victim)
 	served = true
-	for _, use := range []struct {
-		mayFail bool
-		do      func(context.Context) error
-	}{
-		{imp.StopsClients, func(ctx context.Context) error { return o.writeAndRead(ctx, t, 1) }},
-		{imp.StopsClients, func(ctx context.Context) error { return o.enterAtReadyNodes(ctx, t) }},
-		{imp.StopsChanges, o.useNewTopic},
-	} {
-		if stuck := patiently(ctx, use.do); stuck != nil {
-			if err := reports.findCalm(stuck); err != nil || !use.mayFail {
-				return false, cmp.Or(err, error(violation{partitionsWork, stuck}))
-			}
-			served = false
+	for _, d := range y.demands() {
+		limited, cancel := context.WithTimeout(ctx, d.timeout)
+		stuck := d.do(limited)
+		if cancel(); stuck == nil {
+			continue
 		}
+		switch stuck = fmt.Errorf("clients cannot %s: %w", d.what, stuck); {
+		case imp.Unnoticed:
+			return false, nil
+		case imp.StopsClients && !d.changes:
+			return false, cmp.Or(reports.findCalm(stuck), reports.findBlame())
+		case !imp.StopsChanges || !d.changes:
+			return false, violation{notWorseThanOff, stuck}
+		}
+		if err := reports.findCalm(stuck); err != nil {
+			return false, err
+		}
+		served = false
 	}
 	reports.awaitPatience(ctx)
-	if gone && imp.CopyGone(victim) {
-		err = reports.findCalm(fmt.Errorf("%s has lost a copy", victim))
+	if gone && imp.CopyGone(y.victim) {
+		err = reports.findCalm(fmt.Errorf("%s has lost a copy", y.victim))
+	}
+	if err == nil && imp.Scope == torture.OneNode {
+		err = violates(noFalseCalm, await(ctx, patience, func(ctx context.Context) error { return y.findUnnamedCost(ctx, well[0]) }))
 	}
 	return served, cmp.Or(err, reports.findBlame())
+}
+
+// checkRecovery requires good health and working clients after the fault.
+func (y *yardstick) checkRecovery(ctx context.Context) error {
+	if err := violates(noFalseAlarm, y.await(ctx, y.followRemedies)); err != nil {
+		return fmt.Errorf("after the fault: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, y.Timeout)
+	defer cancel()
+	if err := y.useNewTopic(ctx); err != nil {
+		return violates(partitionsWork, fmt.Errorf("after the fault: %w", err))
+	}
+	return nil
 }
 
 // patiently gives a client as long as health may be wrong.
@@ -105,25 +125,6 @@ func patiently(ctx context.Context, use func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return use(ctx)
-}
-
-// useNewTopic creates a topic and writes to it. The inspection deletes it.
-func (o *operator) useNewTopic(ctx context.Context) error {
-	t := o.newTopic(o.TopicPrefix + "-new")
-	t.partitions, t.deleting = 2, true
-	// Without the victim, a small node may have to take a replica. If it is full, the refusal is right.
-	needsSmall, full := len(o.large()) <= 3 && len(o.large()) < len(o.Nodes()), false
-	err := o.await(ctx, func(ctx context.Context) error {
-		err := o.command(ctx, "topic create %s -p 2 -r 3 --if-not-exists", t.name)
-		if full = needsSmall && err != nil && strings.Contains(err.Error(), "--max-replicas"); full {
-			return nil
-		}
-		return err
-	})
-	if err != nil || full {
-		return err
-	}
-	return o.writeAndRead(ctx, t, t.partitions)
 }
 
 // enterAtReadyNodes acts as clients that stay with the node that a load balancer has chosen for them.

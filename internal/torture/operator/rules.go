@@ -24,6 +24,8 @@ const (
 	successIsWhole rule = "success-not-whole"
 	// Health does not say "healthy" for a minute while a client is stuck, a copy is gone or a mirror stands still.
 	noFalseCalm rule = "false-calm"
+	// While one node has a lasting fault, clients get all that they would get with that node stopped.
+	notWorseThanOff rule = "worse-than-off"
 	// No finding outlasts its cause, or blames a node that is well.
 	noFalseAlarm rule = "false-alarm"
 	// All partitions stay available after a stop that may-stop has approved.

@@ -56,6 +56,8 @@ type cluster struct {
 	last simnet.Host        // of the newest node
 	base simnet.Host        // a node's host is its id plus this
 
+	census census // the operations that its nodes have performed
+
 	store  *torture.Store // may be nil
 	source *member        // of mirrors; may be nil
 
@@ -78,6 +80,8 @@ type member struct {
 	dns     atomic.Pointer[testdns.Server]             // may be nil
 	failing atomic.Pointer[func(vfs.Op, string) error] // fails operations of its disk
 	store   *faulty.Store                              // its access to the cluster's store
+	fault   atomic.Pointer[activeFault]                // the generated one that it has
+	serving atomic.Bool                                // it has been ready since its start
 
 	walDir      string
 	rack        string
@@ -94,7 +98,7 @@ type running struct {
 func start(nodes, etcdMembers int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
 	c := &cluster{net: simnet.New(seed), tune: tune}
 	var err error
-	if c.etcd, err = startEtcd(c.net, dir, etcdHosts[:etcdMembers]); err != nil {
+	if c.etcd, err = startEtcd(c.net, dir, etcdHosts[:etcdMembers], c.etcdSeam()...); err != nil {
 		return nil, err
 	}
 	for i := range nodes {
@@ -115,7 +119,7 @@ func (m *member) onDisk(op vfs.Op, name string) error {
 			(*last)()
 		}
 	}
-	return nil
+	return m.passFile(op, name)
 }
 
 func (m *member) start() error {
@@ -133,7 +137,7 @@ func (m *member) start() error {
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: minFreeDisk,
 		MemoryLimit:  8 << 30, // the default depends on the machine
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
-		FS:       vfs.NewFail(m.drive.Wrap(m.disk), m.onDisk),
+		FS:       vfs.NewFailAll(m.drive.Wrap(m.disk), m.onDisk),
 		Dial:     m.dial,
 		DialHTTP: m.dial,
 		Listen:   m.c.net.Listen,
@@ -148,8 +152,10 @@ func (m *member) start() error {
 	}
 	if cfg.ObjectStore != nil {
 		m.store = cmp.Or(m.store, faulty.Wrap(cfg.ObjectStore))
-		cfg.ObjectStore = m.store
+		cfg.ObjectStore = storeSeam{m.store, m.pass}
 	}
+	m.serving.Store(false)
+	m.passFlags(&cfg)
 	n, err := node.New(cfg)
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", m.at, err)
@@ -159,6 +165,9 @@ func (m *member) start() error {
 	m.runs = r
 	go func() {
 		defer close(r.done)
+		var ready sync.WaitGroup
+		defer ready.Wait()
+		ready.Go(func() { m.serving.Store(n.WaitReady(ctx) == nil) })
 		r.err = n.Run(ctx)
 	}()
 	return nil

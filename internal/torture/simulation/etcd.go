@@ -74,12 +74,12 @@ func etcdConfig(at simnet.Host, dir string, hosts []simnet.Host) config.ServerCo
 	return cfg
 }
 
-func startEtcd(n *simnet.Network, dir string, hosts []simnet.Host) (*etcd, error) {
+func startEtcd(n *simnet.Network, dir string, hosts []simnet.Host, seam ...grpc.ServerOption) (*etcd, error) {
 	var all []config.ServerConfig
 	for _, at := range hosts {
 		all = append(all, etcdConfig(at, filepath.Join(dir, fmt.Sprint(at)), hosts))
 	}
-	return startEtcdMembers(n, hosts, all...)
+	return startEtcdMembers(n, hosts, seam, all...)
 }
 
 // clone starts one member from a copy of the first.
@@ -93,10 +93,10 @@ func (e *etcd) clone(n *simnet.Network, dir string) (*etcd, error) {
 		simtest.Network().Power(nowhere, false)
 		cfg.ForceNewCluster, cfg.PeerTLSInfo.LocalAddr = true, nowhere.Addr(0).IP.String()
 	}
-	return startEtcdMembers(n, etcdHosts, cfg)
+	return startEtcdMembers(n, etcdHosts, nil, cfg)
 }
 
-func startEtcdMembers(n *simnet.Network, hosts []simnet.Host, all ...config.ServerConfig) (*etcd, error) {
+func startEtcdMembers(n *simnet.Network, hosts []simnet.Host, seam []grpc.ServerOption, all ...config.ServerConfig) (*etcd, error) {
 	e := new(etcd)
 	for i, cfg := range all {
 		s, err := etcdserver.NewServer(cfg)
@@ -104,7 +104,7 @@ func startEtcdMembers(n *simnet.Network, hosts []simnet.Host, all ...config.Serv
 			return nil, errors.Join(fmt.Errorf("etcd: %w", err), e.close())
 		}
 		s.Start()
-		m := &etcdMember{at: hosts[i], server: s, grpc: v3rpc.Server(s, nil, nil)}
+		m := &etcdMember{at: hosts[i], server: s, grpc: v3rpc.Server(s, nil, nil, seam...)}
 		e.members = append(e.members, m)
 		if err := m.serve(n, len(all) > 1); err != nil {
 			return nil, errors.Join(err, e.close())

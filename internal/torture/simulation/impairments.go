@@ -22,7 +22,7 @@ type harm = func(victim torture.Node, rnd *rand.Rand) (end func() error, err err
 // Impairments implements torture.ImpairableSite.
 func (c *cluster) Impairments() map[string][]torture.Impairment {
 	held := simnet.Rule{Held: true}
-	return map[string][]torture.Impairment{
+	all := map[string][]torture.Impairment{
 		"etcd": {
 			{Name: "etcd-member-cut-off", Scope: torture.NoNode, Begin: c.impairEtcdMember(held, simnet.Rule{})},
 			{Name: "etcd-member-frozen", Scope: torture.NoNode, Begin: c.impairEtcdMember(held, held)},
@@ -48,6 +48,10 @@ func (c *cluster) Impairments() map[string][]torture.Impairment {
 		},
 		"disk": diskImpairments(),
 	}
+	for _, f := range generateFaults() {
+		all[f.seam] = append(all[f.seam], c.impairment(f))
+	}
+	return all
 }
 
 func (c *cluster) hosts() (all []simnet.Host) {

@@ -29,7 +29,11 @@ func (m *member) dial(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		}
 	}
-	return m.c.net.Dial(ctx, m.at, addr)
+	conn, err := m.c.net.Dial(ctx, m.at, addr)
+	if err != nil {
+		return nil, err
+	}
+	return m.peerSeam(conn), nil
 }
 
 // slowResolver also breaks connections, so that the nodes have to resolve names.

@@ -121,7 +121,11 @@ func (c *cluster) target() torture.Target {
 		Brokers: c.brokers, Gateways: c.gateways, Size: len(c.nodes), Site: c,
 		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return c.net.Dial(ctx, clientsHost, addr)
+			conn, err := c.net.Dial(ctx, clientsHost, addr)
+			if err != nil {
+				return nil, err
+			}
+			return c.clientSeam(conn), nil
 		},
 	}
 }
