@@ -46,7 +46,7 @@ func TestSpellingsOfOneDocument(t *testing.T) {
 	same(`topics: [&a {name: a, partitions: 3}, {name: b, <<: *a}]`, `topics: [{name: b, partitions: 3}, {name: a, partitions: 3}]`)
 	same(`acls: [{allow: "User:a", topic: t, group: g, operation: [READ, write]}]`,
 		`acls: [{allow: "User:a", topic: t, operation: [read, write]}, {allow: "User:a", group: g, operation: read, host: "*"}]`)
-	same(`cluster: {config: {leader.replication.throttled.rate: "", log.retention.ms: ""}}`, `cluster: {config: {}}`)
+	same(`cluster: {config: {leader.replication.throttled.rate: "", log.roll.ms: ""}}`, `cluster: {config: {}}`)
 	same("users: [{name: 'User:a', password-file: f}]\nacls:", "users: [{name: a}]")
 }
 

@@ -72,10 +72,11 @@ func (d *Def) Check(value string) error {
 }
 
 // Unsets reports whether a value removes a broker configuration. One without a default is read as
-// empty while it is not set, and whatever was read can be written back.
+// empty while it is not set, and whatever was read can be written back. A retention is the exception,
+// because a script's empty variable would then delete records.
 func Unsets(name, value string) bool {
 	d, ok := brokerDefs[name]
-	return ok && d.Unset && !d.ReadOnly && strings.TrimSpace(value) == ""
+	return ok && d.Unset && !d.ReadOnly && !strings.HasPrefix(name, "log.retention.") && strings.TrimSpace(value) == ""
 }
 
 func (d *Def) checkLevel(level int) error {

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
-// A script that saves a setting must be able to restore it, whichever setting it is.
+// A script that saves a setting must be able to restore it, whichever setting it is. Only a retention needs a value.
 func TestEverySettingCanBeWrittenBack(t *testing.T) {
 	t.Parallel()
 	ctx, client := t.Context(), Start(t, 1, nil).Client()
@@ -24,7 +25,7 @@ func TestEverySettingCanBeWrittenBack(t *testing.T) {
 		settings, err := r.Describe(ctx, client, nil)
 		expect.That(len(settings) > 10, err).Is(t, true, nil)
 		for _, s := range settings {
-			if s.ReadOnly {
+			if s.ReadOnly || s.Value == nil && strings.HasPrefix(s.Name, "log.retention.") {
 				continue
 			}
 			if s.Value == nil {
@@ -51,7 +52,7 @@ func TestNoValueUnsetsABrokerSetting(t *testing.T) {
 	} {
 		for _, none := range []*string{nil, new(""), new(" ")} {
 			for _, name := range config.BrokerNames() {
-				if d, _ := config.Broker(name); !d.Unset || d.ReadOnly {
+				if d, _ := config.Broker(name); !d.Unset || d.ReadOnly || strings.HasPrefix(name, "log.retention.") {
 					continue
 				}
 				expect.NoError(t, alter(kadm.AlterConfig{Name: name, Value: new("100000")}), alter(kadm.AlterConfig{Name: name, Value: none}))
@@ -59,7 +60,7 @@ func TestNoValueUnsetsABrokerSetting(t *testing.T) {
 					t.Errorf("%s: %s is still set: %+v, %v", api, name, got, err)
 				}
 			}
-			for _, name := range []string{"log.retention.hours", "broker.rack"} { // one has a default, and one is read-only
+			for _, name := range []string{"log.retention.hours", "broker.rack", "log.retention.ms"} { // a default, read-only, and one that would delete
 				if err := alter(kadm.AlterConfig{Name: name, Value: none}); !errors.Is(err, kerr.InvalidRequest) {
 					t.Errorf("%s: %s without a value: got %v, want INVALID_REQUEST", api, name, err)
 				}
