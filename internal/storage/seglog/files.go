@@ -29,15 +29,18 @@ func newHandles(bound int) *lru.Cache[*segment, *handle] {
 		func(h *handle) { h.refs.Add(1) }, func(h *handle) { h.release() })
 }
 
-// open returns a retained handle on the segment's file.
+// open returns a retained handle on the segment's file. A file that cannot be opened is corrupt, whatever
+// the cause: another replica can serve its records.
 func (s *segment) open() (*handle, error) {
 	handles := s.log.w.handles
 	if h, ok := handles.Get(s); ok {
 		return h, nil
 	}
 	f, err := s.log.fs.Open(s.name)
-	if err != nil {
-		return nil, err
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, s.damage(0, "the file is missing")
+	} else if err != nil {
+		return nil, s.damage(0, err.Error())
 	}
 	vfs.AdviseSequential(f)
 	h := &handle{File: f}
@@ -55,26 +58,19 @@ func (s *segment) open() (*handle, error) {
 	return stored, nil
 }
 
-// readFile fills p from the segment's file. The caller knows that the file
-// should be that long: that it is missing or shorter is damage.
+// readFile fills p from the segment's file, which the caller knows to be that long. Any failure is a DamageError.
 func (s *segment) readFile(p []byte, off int64) error {
 	h, err := s.open()
-	if err == nil {
-		var n int
-		n, err = h.ReadAt(p, off)
-		h.release()
-		if n == len(p) {
-			return nil
-		}
-		if err == io.EOF {
-			return s.damage(off+int64(n), fmt.Sprintf("the file ends here, wanted bytes up to %d", off+int64(len(p))))
-		}
-		if vfs.Unreadable(err) {
-			return s.damage(off+int64(n), err.Error())
-		}
+	if err != nil {
+		return err
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return s.damage(0, "the file is missing")
+	defer h.release()
+	switch n, err := h.ReadAt(p, off); {
+	case n == len(p):
+		return nil
+	case err == io.EOF:
+		return s.damage(off+int64(n), fmt.Sprintf("the file ends here, wanted bytes up to %d", off+int64(len(p))))
+	default:
+		return s.damage(off+int64(n), err.Error())
 	}
-	return fmt.Errorf("read segment %d: %w", s.base, err)
 }

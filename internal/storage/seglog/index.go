@@ -185,15 +185,14 @@ func (l *Log) index(x extent) ([]indexEntry, error) {
 		l.logger.Warn("a segment index is corrupt; rebuilding it", "file", x.seg.indexPath(), "err", err)
 	}
 	h, err := x.seg.open()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, x.seg.damage(0, "the file is missing")
-	}
 	if err != nil {
-		return nil, fmt.Errorf("rebuild index of segment %d in %s: %w", info.Base, l.dir, err)
+		return nil, err
 	}
 	defer h.release()
 	entries, _, err = scanFile(h, x.seg.name, info, l.interval)
-	if err != nil {
+	if _, unread := errors.AsType[*fs.PathError](err); unread {
+		return nil, x.seg.damage(0, err.Error())
+	} else if err != nil {
 		return nil, err
 	}
 	l.storeIndex(x.seg, info, entries)

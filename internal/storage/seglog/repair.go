@@ -41,20 +41,20 @@ func (l *Log) mend(base int64, aside string, fetch Fetch) (mended bool, err erro
 	if !ok {
 		return false, nil
 	}
-	var damage *DamageError
 	if err := pin.Prove(base); err == nil {
 		pin.segs[info.key()].seg.mended()
 		return false, l.fs.SyncDir(l.dir) // an earlier call may have failed at that
 	} else if l.closed() {
 		return false, ErrClosed
-	} else if !errors.As(err, &damage) {
-		l.logger.Warn("a segment can't be read; treating it as corrupt", "base", base, "err", err)
 	}
 	fetched, err := fetchIntact(l.fs, l.w.ledger, aside, info, fetch)
 	if err != nil {
 		return false, err
 	}
-	return true, l.replace(pin.segs[info.key()].seg, info, aside, fetched)
+	if err := l.replace(pin.segs[info.key()].seg, info, aside, fetched); err != nil {
+		return false, err
+	}
+	return true, pin.Prove(base) // the cause may not have been in the file
 }
 
 // Segment returns the segment that begins at base.

@@ -248,6 +248,9 @@ func (p *Pin) readExtent(x extent, buf []byte, off int64) (n int, err error) {
 	l.mu.Unlock()
 	if inFile > 0 { // not through the cache: it is read once
 		if e := x.seg.readFile(buf[:inFile], off); e != nil {
+			if !l.outdated(x.seg) {
+				l.report(x.seg, e)
+			}
 			return 0, e
 		}
 	}
