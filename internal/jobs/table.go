@@ -161,6 +161,7 @@ var (
 
 	// These wait for another node's reply to a sign. The second is longer than deletions wait after a normal start.
 	StoreSignMissing = StoreApart.timed(usual, 0)
+	StoreOutvoted    = StoreApart.timed(0, 5*time.Minute)
 	StoreDeletesHeld = StoreDelete.timed(slow, slow)
 	// StorePurge is about deleted topics, which its causes name.
 	StorePurge = StoreDelete.unscoped()

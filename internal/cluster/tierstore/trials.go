@@ -1,9 +1,12 @@
 package tierstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -89,7 +92,7 @@ func (ts *trials) wantedLocked(problems []tiering.Problem, now time.Time) map[st
 		case now.Sub(p.Since) < lackingAfter:
 		case p.Operation == tiering.Uploading:
 			wanted[anyWrite] = true
-		case p.Operation != tiering.Reading || ts.unread != "":
+		case p.Operation == tiering.Deleting || ts.unread != "":
 		case last != "" && ts.all[last] != nil && ts.all[last].failed:
 			ts.unread = last
 		default:
@@ -148,7 +151,11 @@ func (s *Service) try(ctx context.Context, object string, t *trial) error {
 		return nil
 	}
 	name := s.opts.ClusterID + "/trial-" + newToken()
-	err := s.opts.Objects.Put(ctx, name, []byte{'\n'})
+	data := []byte{'\n'}
+	err := s.opts.Objects.Put(ctx, name, data)
+	if err == nil {
+		err = s.opts.Objects.Upload(ctx, name, io.NewSectionReader(bytes.NewReader(data), 0, 1), md5.Sum(data))
+	}
 	_ = s.opts.Objects.Delete(ctx, name) // a failed write may have landed too, and a leftover is harmless
 	if err == nil {
 		t.wrote = time.Now()

@@ -4,15 +4,17 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
 
 // slowFailure is how long a failed probe must have taken for its node to count as hanging.
-const slowFailure = nonReplicaTimeout / 2
+const slowFailure = tiering.AbstainAfter / 2
 
 var errProbeHangs = errors.New("its last check of the store has failed slowly, and another is still running")
 
-// A probeLimit sends one probe at a time to a node whose store hangs. Otherwise that node would occupy
-// all evicting workers, and delay the partitions that it has no replica of.
+// A probeLimit sends one probe at a time to a node whose store hangs. Otherwise every eviction would
+// wait for that node.
 type probeLimit struct {
 	mu      sync.Mutex
 	hanging map[int32]bool // the value says that a probe is running

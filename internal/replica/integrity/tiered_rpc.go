@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -19,9 +18,6 @@ import (
 // minOtherProbes is how many nodes besides the leader should probe before an eviction. Nodes without a
 // replica fill up the number, so that even a single replica cannot evict to a copy that only it uses.
 const minOtherProbes = 2
-
-// nonReplicaTimeout is how long an eviction waits for a node without a replica.
-const nonReplicaTimeout = 2 * time.Second
 
 // uploadRequest asks a partition's leader to upload a lost segment again.
 type uploadRequest struct {
@@ -52,8 +48,7 @@ func (in *Service) handleTiering() {
 	})
 }
 
-// ProbeOthers implements tiering.Options.ProbeOthers. A reachable replica must confirm the objects. A node
-// without a replica counts only if it finds or misses them.
+// ProbeOthers implements tiering.Options.ProbeOthers.
 func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
 	view := in.Store.View()
 	var nodes []int32
@@ -65,44 +60,32 @@ func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Prob
 	for _, r := range view.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: p.Partition}).Replicas {
 		add(r.Node)
 	}
-	replicas, ring := len(nodes), slices.Sorted(slices.Values(in.Peers.Peers()))
+	ring := slices.Sorted(slices.Values(in.Peers.Peers()))
 	self, _ := slices.BinarySearch(ring, in.Self)
 	for _, node := range slices.Concat(ring[self:], ring[:self]) {
 		if len(nodes) < minOtherProbes && view.Wishes[node].State != cluster.WishDecommissioned {
 			add(node)
 		}
 	}
-	results := probeAll(ctx, nodes, replicas, func(ctx context.Context, node int32) (r tiering.ProbeResult) {
-		var failed error
-		skipped := in.probes.do(node, func() bool {
-			failed = in.callJSON(ctx, node, peers.KindProbeStore, p, &r)
-			return failed == nil && (r.Error == "" || r.Missing)
-		})
-		if err := cmp.Or(skipped, failed); err != nil {
-			return tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
-		}
-		return r
-	})
-	return slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
-		return r.Error != "" && !r.Missing && !(slices.Contains(nodes[:replicas], r.Node) && in.Peers.Alive(r.Node))
-	})
-}
-
-// probeAll asks all nodes at once. Those with replicas come first.
-func probeAll(ctx context.Context, nodes []int32, replicas int, ask func(context.Context, int32) tiering.ProbeResult) []tiering.ProbeResult {
-	brief, cancel := context.WithTimeout(ctx, nonReplicaTimeout)
-	defer cancel()
 	results := make([]tiering.ProbeResult, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {
-		limit := ctx
-		if i >= replicas {
-			limit = brief
-		}
-		calls.Go(func() { results[i] = ask(limit, node) })
+		calls.Go(func() { results[i] = in.probeAt(ctx, node, p) })
 	}
 	calls.Wait()
 	return results
+}
+
+func (in *Service) probeAt(ctx context.Context, node int32, p tiering.Probe) (r tiering.ProbeResult) {
+	var failed error
+	skipped := in.probes.do(node, func() bool {
+		failed = in.callJSON(ctx, node, peers.KindProbeStore, p, &r)
+		return failed == nil && (r.Error == "" || r.Missing)
+	})
+	if err := cmp.Or(skipped, failed); err != nil {
+		return tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
+	}
+	return r
 }
 
 // repairObject implements tiering.VerifyOptions.Repair.

@@ -1,12 +1,10 @@
 package integrity
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
@@ -26,16 +24,4 @@ func TestHangingNodeGetsOneProbeAtATime(t *testing.T) {
 		expect.That(f(time.Minute, true)).Is(t, errProbeHangs, nil)
 		expect.That(f(0, true)).Is(t, nil, nil)
 	})
-}
-
-func TestOnlyReplicasGetTheFullTimeToProbe(t *testing.T) {
-	results := probeAll(t.Context(), []int32{2, 3}, 1, func(ctx context.Context, node int32) tiering.ProbeResult {
-		if _, limited := ctx.Deadline(); limited != (node == 3) {
-			t.Errorf("node %d has its own deadline: %v", node, limited)
-		}
-		return tiering.ProbeResult{Node: node}
-	})
-	if results[0].Node != 2 || results[1].Node != 3 {
-		t.Errorf("got %+v", results)
-	}
 }

@@ -20,8 +20,8 @@
 // # Eviction
 //
 // The partition decides what is due. The job and the other replicas' nodes probe those objects and the
-// marker, without any cache (probe.go). The job at once commits Evict for the segments before the first
-// miss, and keeps no result for later. What no node finds is uploaded again under a new name.
+// marker, without any cache (probe.go). The job at once commits Evict for the segments that it finds, and
+// that more nodes find than miss. It keeps no result for later. What no node finds is uploaded again under a new name.
 // Evictions have their own jobs and workers, and run beside the partition's uploads and deletions.
 //
 // # Non-obvious
@@ -36,7 +36,7 @@
 //   - The cache is in memory, because one on disk would compete for the space that tiering frees. Equal
 //     shares for each connection would not protect a reader from many slow ones.
 //   - All reachable replicas probe before an eviction, because the leader may use another copy of the
-//     store.
+//     store. One that fails or is slow abstains, as it would if it were stopped.
 //   - A disk that is filling up overrides local retention and copy lag. Evicting loses nothing, and
 //     refusing producers is worse.
 //   - A recovery plans its adoption before the decision, so that the operator sees it. In doubt the

@@ -8,24 +8,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 
 // ErrOtherCopy says that some nodes find an object, and others the store's marker without that object.
 var ErrOtherCopy = errors.New("another copy of the store")
 
-// UnconfirmedError says that another node holds up an eviction.
-type UnconfirmedError struct {
-	Node  int32
-	Cause string
-}
-
-func (e UnconfirmedError) Error() string {
-	return fmt.Sprintf("node %d cannot confirm them: %s", e.Node, e.Cause)
-}
-
-// evict gives up the oldest local segments that are due, as far as all nodes find them in the store now.
+// evict gives up the oldest local segments that are due, as far as most nodes find them in the store now.
 // It reports whether any were due.
 func (j *job) evict(ctx context.Context) (found bool, err error) {
 	e, due := j.tier.DueEviction()
@@ -51,8 +43,9 @@ func (j *job) evict(ctx context.Context) (found bool, err error) {
 	return true, err
 }
 
-// confirm returns the offset up to which all nodes find the records, and has those that none finds
-// uploaded again. The offset is valid with an error too, which says why it is not greater.
+// confirm returns the offset up to which this node finds the records, and more nodes find than miss them. A
+// node that cannot tell abstains. Records that none finds are uploaded again. The offset is valid with an
+// error too, which says why it is not greater.
 func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -62,33 +55,44 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 		asking.Go(func() { others = j.opts.ProbeOthers(ctx, j.tier.Identity().Topic, p) })
 	}
 	own, lost, err := j.probe(ctx, p)
+	defer time.AfterFunc(AbstainAfter, cancel).Stop()
 	asking.Wait()
 	all := append([]ProbeResult{own}, others...)
-	stored := slices.MinFunc(all, func(a, b ProbeResult) int { return cmp.Compare(a.Stored, b.Stored) }).Stored
-	var have, miss, fail []ProbeResult
+	slices.SortStableFunc(all, func(a, b ProbeResult) int { return cmp.Compare(a.Stored, b.Stored) })
+	var outvoted jobs.Failure
+	defer func() { jobs.StoreOutvoted.Report(j.problems.board, j.tier, outvoted) }()
 	for _, r := range all {
-		switch {
-		case r.Stored > stored:
+		if !r.Missing || r.Stored >= own.Stored {
+			continue
+		}
+		have, miss := sidesAt(all, r.Stored)
+		if len(have) <= len(miss) { // another upload would only reach one of the copies again
+			return r.Stored, otherCopy(have, miss)
+		}
+		outvoted = jobs.Failure{Err: otherCopy(have, miss), Subjects: jobs.Partition(j.tier.Identity().Topic, p.Partition)}
+		outvoted.Nodes = []int32{r.Node}
+	}
+	switch have, miss := sidesAt(all, own.Stored); {
+	case own.Missing && len(have) > len(miss): // a trial of the object makes this node give up the leadership
+		return own.Stored, objectError{otherCopy(have, miss), Problem{Err: err}.Object()}
+	case len(have) > 0 && len(miss) > 0 && err != nil:
+		return own.Stored, otherCopy(have, miss)
+	case len(have) == 0 && isLost(err):
+		err = j.requestRepairs(lost, err)
+	}
+	return own.Stored, err
+}
+
+// sidesAt returns the nodes that find the record at an offset, and those that miss it or an earlier one.
+func sidesAt(all []ProbeResult, offset int64) (have, miss []ProbeResult) {
+	for _, r := range all {
+		if r.Stored > offset {
 			have = append(have, r)
-		case r.Missing:
+		} else if r.Missing {
 			miss = append(miss, r)
-		case r.Error != "":
-			fail = append(fail, r)
 		}
 	}
-	switch {
-	case len(have) > 0 && len(miss) > 0: // another upload would only reach one of the copies again
-		return stored, otherCopy(have, miss)
-	case own.Stored == stored && err != nil:
-		if len(have) == 0 && isLost(err) {
-			err = j.requestRepairs(lost, err)
-		}
-		return stored, err
-	case len(miss)+len(fail) > 0:
-		r := append(miss, fail...)[0]
-		return stored, UnconfirmedError{r.Node, r.Error}
-	}
-	return stored, nil
+	return have, miss
 }
 
 // otherCopy names the smaller side first. No node can know which copy is the intended one.

@@ -21,6 +21,9 @@ import (
 // request to a directory whose mount hangs, so that never becomes a Problem.
 const hangAfter = 30 * time.Second
 
+// stuckAfter is when the nodes try a request like it, to find out whether it hangs only here.
+const stuckAfter = 5 * time.Second
+
 // A Meter measures a node's requests to its store.
 type Meter struct {
 	requests, errors, bytes *prometheus.CounterVec
@@ -77,6 +80,19 @@ func (m *Meter) Hanging() (all []jobs.Problem) {
 		if waited := time.Since(r.waitsSince); !r.waitsSince.IsZero() && waited >= hangAfter {
 			request := fmt.Sprintf("%s %s/%s", r.operation, r.store, r.object)
 			all = append(all, jobs.Problem{Kind: *jobs.StoreHanging, Cause: request, Seconds: int64(waited.Seconds())})
+		}
+	}
+	return all
+}
+
+// Stuck returns the reads and writes that have made no progress for stuckAfter, as problems without a partition.
+func (m *Meter) Stuck() (all []Problem) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for r := range m.running {
+		op, known := map[string]Operation{"get": Reading, "put": Uploading}[r.operation]
+		if known && !r.waitsSince.IsZero() && time.Since(r.waitsSince) >= stuckAfter {
+			all = append(all, Problem{Operation: op, Err: objectError{context.DeadlineExceeded, r.object}, Since: r.waitsSince})
 		}
 	}
 	return all

@@ -1,7 +1,6 @@
 package tiering
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -87,8 +86,7 @@ func (p *problems) note(t partition.Tier, op Operation, offset int64, err error)
 	} else if errors.Is(err, ErrOtherCopy) {
 		f.As = jobs.StoreApart
 	}
-	other, _ := errors.AsType[UnconfirmedError](err)
-	f.Nodes = []int32{cmp.Or(other.Node, p.self)}
+	f.Nodes = []int32{p.self}
 	kinds[op].Report(p.board, t, f)
 	if last := p.loggedAt.Load(); now.Sub(time.Unix(0, last)).Abs() >= logInterval && p.loggedAt.CompareAndSwap(last, now.UnixNano()) {
 		p.logger.Warn("a request to tiered storage failed", "operation", op, "topic", id.Topic, "partition", id.Index, "err", err)

@@ -53,7 +53,6 @@ func TestProblemsBecomeFindings(t *testing.T) {
 		f(Reading, errOutage, jobs.StoreRead, 1)
 		f(Reading, fs.ErrNotExist, jobs.StoreLost, 1)
 		f(Evicting, fs.ErrNotExist, jobs.StoreEvict, 1) // the records are still on the nodes
-		f(Evicting, UnconfirmedError{Node: 3}, jobs.StoreEvict, 3)
 		f(Evicting, ErrOtherCopy, jobs.StoreApart, 1)
 	})
 }
