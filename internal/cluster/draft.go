@@ -57,6 +57,7 @@ func (d *draft) put(rel string, it item) {
 	}
 	err := d.putValue(k, it)
 	d.noteChange(k)
+	d.noteServed(k, it.modRevision)
 	if err == nil {
 		d.clearBroken(rel)
 		return

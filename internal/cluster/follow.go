@@ -421,6 +421,7 @@ func (s *Store) take(events []*clientv3.Event) error {
 		}
 		if ev.Type == mvccpb.DELETE {
 			d.delete(rel)
+			d.noteServed(parseKey(rel), ev.Kv.ModRevision)
 			changed[rel] = was
 			gone[rel] = was
 		} else {

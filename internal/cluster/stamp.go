@@ -21,6 +21,16 @@ func (v *View) Stamp() Stamp {
 	return Stamp{v.Meta.Epoch, v.Revision}
 }
 
+// ServedStamp returns the newest change without which a node would give clients wrong answers.
+func (v *View) ServedStamp() Stamp { return Stamp{v.Stamp().Epoch, v.Served} }
+
+func (d *draft) noteServed(k parsedKey, revision int64) {
+	switch k.kind {
+	case kindTopic, kindAssignment, kindShard, kindBrokerConfig, groupConfigs, kindUser, "acls/", kindQuota:
+		d.next.Served = max(d.next.Served, revision)
+	}
+}
+
 // LastConfigChange returns when the configuration of an existing topic or of the brokers last changed,
 // given the result for an earlier view, which may be nil. After a gap, any write of such a key counts.
 func (v *View) LastConfigChange(earlier *View, last Stamp) Stamp {

@@ -2,12 +2,18 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // result is the answer to a transaction.
@@ -23,6 +29,14 @@ func (r result) first(i int) *mvccpb.KeyValue {
 		return kvs[0]
 	}
 	return nil
+}
+
+// noteWrite reports a failure that may be this node's alone: neither an outage of etcd nor the request explains it.
+func (s *Store) noteWrite(err error) {
+	own := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpctypes.ErrPermissionDenied) || status.Code(err) == codes.Unavailable
+	if err == nil || own && s.Connected() {
+		jobs.EtcdWrites.Report(s.opts.Board, nil, jobs.Failure{Err: err, While: s.Connected})
+	}
 }
 
 // txn runs a transaction that also requires meta to be as this node knows it,
@@ -45,7 +59,7 @@ func (s *Store) txn(ctx context.Context, cmps []clientv3.Cmp, then, els []client
 		Then(then...).
 		Else(append([]clientv3.Op{clientv3.OpGet(s.keys.Meta()), clientv3.OpGet(s.keys.Frozen())}, els...)...).
 		Commit()
-	if err != nil {
+	if s.noteWrite(err); err != nil {
 		return result{}, unavailable(s.refused(err, append(slices.Clone(then), els...)...))
 	}
 	seen := sighting{etcdID: resp.Header.ClusterId, revision: resp.Header.Revision, meta: guard}

@@ -20,6 +20,7 @@ type View struct {
 	Source        string
 	EtcdClusterID uint64
 	Revision      int64  // of the newest change it contains
+	Served        int64  // revision of the newest change that alters what a node tells clients
 	Loaded        int64  // revision at which all was read from etcd; changes have followed without a gap
 	Frozen        string // why changes are refused; empty when they are not
 

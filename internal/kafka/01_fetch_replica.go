@@ -59,7 +59,7 @@ func (op *fetchOp) nearest(topic string, index int32) int32 {
 	var room [8]int32
 	near := room[:0]
 	for _, node := range info.Partitions[index].ISR {
-		if node != self && op.racks[node] == op.req.Rack {
+		if node != self && op.racks[node] == op.req.Rack && !op.s.aside(node) {
 			near = append(near, node)
 		}
 	}

@@ -47,6 +47,8 @@ func (s *Server) contact() health.Contact {
 	return s.opts.Contact()
 }
 
+func (s *Server) aside(node int32) bool { return s.opts.Aside != nil && s.opts.Aside(node) }
+
 func (s *Server) tellContact(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	req.UnknownTags.Each(func(key uint32, _ []byte) {
 		if key == tagContact {

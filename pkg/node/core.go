@@ -212,12 +212,13 @@ func (n *Node) openSupervision() (err error) {
 	n.handover = leadership.New(leadership.Options{
 		Self: n.ID(), LeaderReturnDelay: c.LeaderReturnDelay, DrainTimeout: c.DrainTimeout,
 		Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Replicas: n.replicas, Logger: n.log, Changed: n.wake,
+		IsCorrupt: n.integrity.IsCorrupt,
 	})
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, Disks: n.disks, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock, EtcdFaults: n.etcdFaults,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Board: c.board, Readiness: n.readiness, EtcdState: c.etcdState,
-		WALDir: c.WALDir, DataStalled: n.disk.Stalled, Tiering: n.tiering,
+		WALDir: c.WALDir, DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter,
 		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		ProbeStore:   n.tierStore.Access,
 		CompareStore: n.tierStore.Compare,
@@ -268,13 +269,18 @@ func (n *Node) openServices() (err error) {
 	})
 	n.registrar = registration.New(registration.Options{
 		Self: n.ID(), SessionTTL: c.SessionTTL, Etcd: n.etcd.Client, Store: n.store, Guard: n.guard, Watchdog: n.turns, Logger: n.log,
-		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, Board: c.board,
+		Registration: n.self, Status: n.status, Healthy: n.mayRenewLease, Lead: n.lead, OnSession: n.onSession, Board: c.board,
 	})
 	n.lag = lag.New(lag.Options{
 		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.clock.Now,
 		Activity: n.delivery.Activity,
 	})
 	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)), n.registerTiering())
+}
+
+// mayRenewLease is false for a controller that cannot work. It may be unable to resign, but its lease expires.
+func (n *Node) mayRenewLease() bool {
+	return n.host.Healthy() && !(n.registrar.IsController() && n.monitor.HasBetterController())
 }
 
 // lead runs the controller.

@@ -102,15 +102,23 @@ func (n *Node) operable() error {
 	return n.rollbacks.Readiness()
 }
 
-var errCutOff = errors.New("the node has no contact with most other nodes")
+var (
+	errCutOff = errors.New("the node has no contact with most other nodes")
+	errAside  = errors.New("the node leaves its clients to the other nodes; raftsman cluster health says why")
+)
 
 // availability says why clients should use another node, or nil. Unlike serving it can fail for lack of
 // peers, so nothing that they need for their own start may wait for it.
 func (n *Node) availability() error {
-	if err := n.serving(); err != nil || !n.monitor.CutOff() {
+	switch err := n.serving(); {
+	case err != nil:
 		return err
+	case n.monitor.CutOff():
+		return errCutOff
+	case n.monitor.Aside(n.ID()):
+		return errAside
 	}
-	return errCutOff
+	return nil
 }
 
 // startup returns why the cluster cannot rely on this node yet. After its first success it always

@@ -43,7 +43,11 @@ type Condition struct {
 	Settings cluster.Stamp `json:"settings,omitzero"`
 	// SettingsOutdated is set while it has missed such a change.
 	SettingsOutdated bool `json:"settings_outdated,omitempty"`
-	// NotReady is set while it is full, or its /readyz fails for another reason than CutOff.
+	// Served is its cluster.View.ServedStamp.
+	Served cluster.Stamp `json:"served,omitzero"`
+	// Aside is set while it sends clients away, because it has a problem that a serving peer does not have.
+	Aside bool `json:"aside,omitempty"`
+	// NotReady is set while it is full, or its /readyz fails for another reason than CutOff or Aside.
 	NotReady bool `json:"not_ready,omitempty"`
 	// CutOff is set while its Contact is ContactCutOff.
 	CutOff bool `json:"cut_off,omitempty"`

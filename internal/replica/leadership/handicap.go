@@ -8,6 +8,7 @@ import (
 type Conditions interface {
 	CutOff() bool
 	InContact(peer int32) bool
+	Impaired(node int32) bool
 	LacksStore(node int32) bool
 	HasStore(node int32) bool
 }
@@ -19,12 +20,16 @@ func (h *Balancer) Attach(c Conditions) { h.conditions = c }
 // leadership moves only to a node that is better off.
 type handicaps struct {
 	Conditions
-	cutOff, lacksStore bool            // this node
-	tiered             map[uint64]bool // the local replicas that need the store; nil if all nodes are equal
+	corrupt                      func(replica uint64) bool
+	cutOff, impaired, lacksStore bool            // this node
+	tiered                       map[uint64]bool // the local replicas that need the store; nil if all nodes are equal
 }
 
 func (h *Balancer) findHandicaps() handicaps {
-	c := handicaps{Conditions: h.conditions, cutOff: h.conditions.CutOff(), lacksStore: h.conditions.LacksStore(h.Self)}
+	c := handicaps{
+		Conditions: h.conditions, corrupt: h.IsCorrupt,
+		cutOff: h.conditions.CutOff(), impaired: h.conditions.Impaired(h.Self), lacksStore: h.conditions.LacksStore(h.Self),
+	}
 	differs := c.LacksStore
 	if c.lacksStore {
 		differs = c.HasStore
@@ -41,13 +46,17 @@ func (h *Balancer) findHandicaps() handicaps {
 }
 
 // yields reports whether a local replica should give its leadership to any node that suits.
-func (c handicaps) yields(replica uint64) bool { return c.cutOff || c.lacksStore && c.tiered[replica] }
+func (c handicaps) yields(replica uint64) bool {
+	return c.cutOff || c.impaired || c.corrupt(replica) || c.lacksStore && c.tiered[replica]
+}
 
-// suits reports whether a node should get the leadership of a local replica.
-func (c handicaps) suits(replica uint64, node int32) bool {
+// suits reports whether the replica target, on a node, should get the leadership of a local replica.
+func (c handicaps) suits(replica, target uint64, node int32) bool {
 	switch {
 	case c.cutOff: // it can still lead if only the connections to it fail
 		return !c.InContact(node)
+	case c.Impaired(node), c.corrupt(target):
+		return false
 	case !c.tiered[replica]:
 		return true
 	case c.lacksStore:

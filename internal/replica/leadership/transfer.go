@@ -59,6 +59,8 @@ type Options struct {
 	Liveness *peers.Liveness
 	Replicas *replica.Manager
 	Logger   *slog.Logger
+	// IsCorrupt reports whether a replica on any node is known to have a segment that cannot be read.
+	IsCorrupt func(replica uint64) bool
 	// Changed is called when State may have changed.
 	Changed func()
 }
@@ -246,7 +248,7 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		anyNode := asked[id] // an operator's transfer must end, though the leadership will not stay
 		c.fit = func(replica uint64) bool {
 			node, ok := h.Peers.NodeOf(replica)
-			return ok && takes[node] && slices.Contains(inSync, replica) && (anyNode || handicaps.suits(o.ID, node))
+			return ok && takes[node] && slices.Contains(inSync, replica) && (anyNode || handicaps.suits(o.ID, replica, node))
 		}
 		for _, r := range order {
 			if c.fit(r) {

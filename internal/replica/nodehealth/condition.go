@@ -39,6 +39,7 @@ type condition struct {
 	witness atomic.Pointer[map[int32]Witnesses] // of the peers that this node does not reach
 
 	settingsCurrent time.Time // belongs to compareSettings
+	awaited         awaited   // belongs to compareMetadata
 
 	mu      sync.Mutex
 	down    map[int32]*outage
@@ -130,9 +131,11 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()
 	own.Erasure = m.lateErasure()
 	own.SetSpace(m.Disks.of(m.Self))
+	own.Served = m.compareMetadata(now)
 	own.SetProblems(m.Board.Problems())
 	m.measureStore(&own)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
+	own.Aside = m.decideAside(own, now)
 	own.NotReady = m.Readiness() != nil
 	m.compareRoom(now)
 	own.CutOff = m.measureContact(now, !own.NotReady || m.Full()) == health.ContactCutOff

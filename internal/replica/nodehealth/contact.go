@@ -52,11 +52,18 @@ func (c census) judge(lasted, lease time.Duration) health.Contact {
 	return health.ContactMinority
 }
 
-// Contact is the result of the last measurement.
-func (m *Monitor) Contact() health.Contact { return health.Contact(m.contact.level.Load()) }
+// Contact is what the node tells its clients. They should avoid one that has stepped aside as if it were cut off.
+func (m *Monitor) Contact() health.Contact {
+	if own := m.condition.own.Load(); own != nil && own.Aside {
+		return health.ContactCutOff
+	}
+	return health.Contact(m.contact.level.Load())
+}
 
-// CutOff reports whether the node should send its clients to the others.
-func (m *Monitor) CutOff() bool { return m.Contact() == health.ContactCutOff }
+// CutOff reports whether most nodes are out of contact, and serve without this one.
+func (m *Monitor) CutOff() bool {
+	return health.Contact(m.contact.level.Load()) == health.ContactCutOff
+}
 
 // InContact reports whether messages pass between this node and a peer in both directions.
 func (m *Monitor) InContact(peer int32) bool {

@@ -46,7 +46,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Board    *jobs.Board
 
-	Tiering *tiering.Service
+	Tiering    *tiering.Service
+	StoreMeter *tiering.Meter
 	// ProbeStore is tierstore.Service.Access.
 	ProbeStore func(doubt bool) health.StoreAccess
 	// CompareStore is tierstore.Service.Compare.

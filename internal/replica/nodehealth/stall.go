@@ -21,7 +21,8 @@ const (
 	suspendAfter = 1500 * time.Millisecond
 )
 
-// watchDisk turns clients away while the disk hangs.
+// watchDisk turns clients away while the disk hangs, and while the node has stepped aside and leads
+// nothing. Some clients give up at the first node that does not know their topic, but all avoid one that is off.
 func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
 	look := time.NewTimer(0)
 	defer look.Stop()
@@ -42,6 +43,13 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 				m.stuck.Store(false)
 				m.Changes.Notify()
 				server.Resume()
+			}
+			if useless := m.Aside(m.Self) && m.Leaders.Count() == 0; useless != suspended {
+				if suspended = useless; useless {
+					server.Suspend()
+				} else {
+					server.Resume()
+				}
 			}
 			continue
 		}

@@ -6,7 +6,7 @@ import "github.com/raftsman/raftsman/internal/cluster/health"
 // own has its problems already.
 func (m *Monitor) measureStore(own *health.Condition) {
 	var others []health.StoreTrial
-	problems, doubt := m.Tiering.Problems(), false
+	problems, doubt := append(m.Tiering.Problems(), m.StoreMeter.Stuck()...), false
 	for _, peer := range m.Peers.Peers() {
 		c, _ := m.conditionOf(peer)
 		others, doubt = append(others, c.StoreTrials...), doubt || c.StoreAccess == health.StoreLacking

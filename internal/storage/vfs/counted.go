@@ -9,15 +9,18 @@ const (
 	CallVolume = "syncfs"
 )
 
-// Counted is a file system that tells of each call that waits for the disk.
+// Counted is a file system that reports each sync, and counts the calls that have not returned (pending.go).
 type Counted struct {
 	FS
 	count func(call, name string)
+	pending
 }
 
 // NewCounted wraps base. count runs before each Sync of a File, a directory and
 // a Volume, with the name it has.
-func NewCounted(base FS, count func(call, name string)) *Counted { return &Counted{base, count} }
+func NewCounted(base FS, count func(call, name string)) *Counted {
+	return &Counted{FS: base, count: count}
+}
 
 type countedFile struct {
 	File
@@ -32,13 +35,22 @@ func (c *Counted) wrap(f File, err error) (File, error) {
 }
 
 // Open implements FS.
-func (c *Counted) Open(name string) (File, error) { return c.wrap(c.FS.Open(name)) }
+func (c *Counted) Open(name string) (File, error) {
+	defer c.begin().end()
+	return c.wrap(c.FS.Open(name))
+}
 
 // OpenWrite implements FS.
-func (c *Counted) OpenWrite(name string) (File, error) { return c.wrap(c.FS.OpenWrite(name)) }
+func (c *Counted) OpenWrite(name string) (File, error) {
+	defer c.begin().end()
+	return c.wrap(c.FS.OpenWrite(name))
+}
 
 // Create implements FS.
-func (c *Counted) Create(name string) (File, error) { return c.wrap(c.FS.Create(name)) }
+func (c *Counted) Create(name string) (File, error) {
+	defer c.begin().end()
+	return c.wrap(c.FS.Create(name))
+}
 
 // Total returns the size of the wrapped file system.
 func (c *Counted) Total(dir string) (uint64, error) { return Total(c.FS, dir) }
@@ -49,11 +61,13 @@ func (c *Counted) Inodes(dir string) (free, total uint64) { return Inodes(c.FS, 
 // SyncDir implements FS.
 func (c *Counted) SyncDir(dir string) error {
 	c.count(CallDir, dir)
+	defer c.begin().end()
 	return c.FS.SyncDir(dir)
 }
 
 func (f *countedFile) Sync() error {
 	f.c.count(CallFile, f.Name())
+	defer f.c.begin().end()
 	return f.File.Sync()
 }
 
@@ -83,6 +97,7 @@ func (c *Counted) Volume(dir string) (Volume, error) {
 
 func (v *countedVolume) Sync() error {
 	v.c.count(CallVolume, v.dir)
+	defer v.c.begin().end()
 	return v.Volume.Sync()
 }
 

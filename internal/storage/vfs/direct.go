@@ -50,5 +50,8 @@ func ReadDirect(fsys FS, name string, bufs [][]byte, off int64) (int, error) {
 	if err := makeDirect(f); err != nil {
 		return 0, err
 	}
+	if counted, ok := f.(*countedFile); ok { // the call bypasses it
+		defer counted.c.begin().end()
+	}
 	return readVAt(f, bufs, off)
 }

@@ -32,7 +32,10 @@ func (osFS) Link(oldName, newName string) error {
 func (f cappedFS) Link(oldName, newName string) error { return Link(f.FS, oldName, newName) }
 
 // Link implements the function Link.
-func (c *Counted) Link(oldName, newName string) error { return Link(c.FS, oldName, newName) }
+func (c *Counted) Link(oldName, newName string) error {
+	defer c.begin().end()
+	return Link(c.FS, oldName, newName)
+}
 
 // Link implements the function Link. The hook sees the creation of newName.
 func (f *Fail) Link(oldName, newName string) error {

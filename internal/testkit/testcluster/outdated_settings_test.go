@@ -18,6 +18,7 @@ func TestRetentionRaisedBehindTheLeader(t *testing.T) {
 	var ahead atomic.Int64
 	toEtcd := newNetwork()
 	c := Start(t, 3, func(cfg *node.Config) {
+		cfg.DefaultReplicationFactor = 1 // otherwise another node would take over
 		cfg.UpkeepInterval = 100 * time.Millisecond
 		cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		cfg.Etcd.Dial = toEtcd.dialer(cfg.NodeID)

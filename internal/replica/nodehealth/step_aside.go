@@ -1,0 +1,64 @@
+package nodehealth
+
+import (
+	"slices"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
+)
+
+// Impaired reports whether a node has lately had a problem that makes others better leaders.
+func (m *Monitor) Impaired(node int32) bool {
+	c, _ := m.conditionOf(node)
+	return impaired(c)
+}
+
+func impaired(c health.Condition) bool { return slices.ContainsFunc(c.Problems, stepsAside) }
+
+func stepsAside(p jobs.Problem) bool { return p.StepsAside }
+
+// Aside reports whether a node has said lately that it sends its clients to the others.
+func (m *Monitor) Aside(node int32) bool {
+	c, _ := m.conditionOf(node)
+	return c.Aside
+}
+
+func (m *Monitor) servingPeers(now time.Time) (all []health.Condition) {
+	for peer, c := range m.slow.conditions(now) {
+		if !c.NotReady && !c.CutOff && !c.Aside && m.Peers.Alive(peer) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// decideAside reports whether this node is impaired and a serving peer is not. So some node always serves.
+func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
+	aside := impaired(own) && slices.ContainsFunc(m.servingPeers(now), func(c health.Condition) bool { return !impaired(c) })
+	if was := m.Aside(m.Self); aside && !was {
+		p := own.Problems[slices.IndexFunc(own.Problems, stepsAside)]
+		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", p.Remedy, "cause", p.Cause)
+	} else if was && !aside {
+		m.Logger.Info("this node serves clients again")
+	}
+	return aside
+}
+
+// HasBetterController reports whether this node cannot do the controller's work, while the others may. They
+// must all be registered, so that a fault which they share costs only one of them its lease.
+func (m *Monitor) HasBetterController() bool {
+	unfit := func(node int32) bool {
+		c, _ := m.conditionOf(node)
+		withoutEtcd := c.Controller == 0
+		return withoutEtcd || impaired(c) || slices.ContainsFunc(c.Problems, func(p jobs.Problem) bool { return p.Is(jobs.EtcdWrites) })
+	}
+	if !unfit(m.Self) {
+		return false
+	}
+	others := slices.DeleteFunc(m.Peers.Peers(), func(peer int32) bool { return !m.InContact(peer) })
+	return len(others) > 0 && !slices.ContainsFunc(others, func(peer int32) bool {
+		_, registered := m.Store.View().Nodes[peer]
+		return unfit(peer) || !registered && !m.Aside(m.Self) // an outdated view may lack a registration
+	})
+}
