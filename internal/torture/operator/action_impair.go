@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture"
 )
@@ -107,8 +109,14 @@ func (y *yardstick) endure(ctx context.Context, imp torture.Impairment, well []t
 	return served, cmp.Or(err, reports.findBlame())
 }
 
-// checkRecovery requires good health and working clients after the fault.
+// checkRecovery requires good health and working clients after the fault, with a restart only if health asks for one.
 func (y *yardstick) checkRecovery(ctx context.Context) error {
+	if await(ctx, patience, y.followRemedies) != nil && y.needsRestart(ctx) {
+		if err := errors.Join(y.victim.Halt(false, y.rnd), y.victim.Start()); err != nil {
+			return err
+		}
+		y.Record("restart as health says", "", nil)
+	}
 	if err := violates(noFalseAlarm, y.await(ctx, y.followRemedies)); err != nil {
 		return fmt.Errorf("after the fault: %w", err)
 	}
@@ -118,6 +126,16 @@ func (y *yardstick) checkRecovery(ctx context.Context) error {
 		return violates(partitionsWork, fmt.Errorf("after the fault: %w", err))
 	}
 	return nil
+}
+
+var restartAdvice = regexp.MustCompile(`\brestart (the|that|these) node`)
+
+func (y *yardstick) needsRestart(ctx context.Context) bool {
+	var report health.Report
+	_ = y.Get(ctx, y.victim, "/health.json", &report) // no report gives no advice
+	return slices.ContainsFunc(report.Findings, func(f health.Finding) bool {
+		return slices.Contains(f.Nodes, y.victim.ID()) && restartAdvice.MatchString(f.Do)
+	})
 }
 
 // patiently gives a client as long as health may be wrong.

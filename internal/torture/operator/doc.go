@@ -41,8 +41,8 @@
 //   - Two topics have a retention of four minutes, which is judged by the true time (expiry.go).
 //     deletionProcedures lose objects, start a clone and overtake a backup.
 //   - The operator impairs etcd, the network, a disk or the store, waits 20 s, and then uses the
-//     cluster and judges its health (action_impair.go). A fault of one node or etcd member may stop no
-//     client for a minute. No finding may blame only working nodes for a minute, or outlast its cause
+//     cluster (yardstick.go) and judges its health (action_impair.go). A fault of one node or etcd member
+//     may stop no client for a minute. No finding may blame only working nodes for a minute, or outlast its cause
 //     by five.
 //   - It mirrors a cluster of one node, and forces half of the promotions (action_mirror.go).
 package operator

@@ -150,8 +150,18 @@ func (y *yardstick) awaitPreferredLeaders(ctx context.Context) error {
 	return nil
 }
 
+// prepareGroups reads no records, which would bring them into the victim's memory.
 func (y *yardstick) prepareGroups(ctx context.Context) error {
-	return cmp.Or(y.command(ctx, "group config set %s share.auto.offset.reset=earliest", y.queue), y.consumeInGroup(ctx, y.idleGroup, y.local))
+	client, err := y.Kafka()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var offsets kadm.Offsets
+	for p := range int32(yardstickPartitions) {
+		offsets.AddOffset(y.local.name, p, 1, -1)
+	}
+	return cmp.Or(y.command(ctx, "group config set %s share.auto.offset.reset=earliest", y.queue), kadm.NewClient(client).CommitAllOffsets(ctx, y.idleGroup, offsets))
 }
 
 // A demand is one thing that clients need.
@@ -171,7 +181,8 @@ func (y *yardstick) demands() []demand {
 		{"commit a transaction", false, patience, y.transact},
 		{"use a new topic", true, 2 * patience, y.useNewTopic},
 		{"write in bulk", false, patience, y.writeBulk},
-		{"free the disks", false, 2 * patience, y.awaitShrinking},
+		// A leader keeps the segments of a snapshot transfer until that has made no progress for two minutes.
+		{"free the disks", false, 4 * patience, y.awaitShrinking},
 		{"find an idle group's offsets", false, patience, y.findIdleOffsets},
 	}
 }

@@ -25,7 +25,9 @@ import (
 	"github.com/raftsman/raftsman/internal/torture/check"
 )
 
-func TestMain(m *testing.M) { simtest.Main(m, "TestSimulation", "TestReplay", "TestSweep", "TestNodesMeetFaultsAtEverySeam", "TestFaultsReachEveryOperation") }
+func TestMain(m *testing.M) {
+	simtest.Main(m, "TestSimulation", "TestReplay", "TestSweep", "TestNodesMeetFaultsAtEverySeam", "TestFaultsReachEveryOperation")
+}
 
 // inSimulatedTime runs a test, and fails it if it leaves goroutines behind.
 func inSimulatedTime(t *testing.T, test func(*testing.T)) {

@@ -15,7 +15,9 @@ const flagSeam = "flag"
 
 // deletingFlags give each flag that decides about data the value that deletes most.
 var deletingFlags = map[string]func(*node.Config){
-	"offsets-retention": func(cfg *node.Config) { cfg.Groups.OffsetsRetention, cfg.Groups.OffsetsRetentionCheck = time.Second, time.Second },
+	"offsets-retention": func(cfg *node.Config) {
+		cfg.Groups.OffsetsRetention, cfg.Groups.OffsetsRetentionCheck = time.Second, time.Second
+	},
 }
 
 func flagFaults() []fault {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	metadata "github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
@@ -38,9 +39,12 @@ func TestFaultsReachEveryOperation(t *testing.T) {
 // A seam that the simulation bypasses, or a kind of file that has moved, would leave its faults without an effect.
 func TestNodesMeetFaultsAtEverySeam(t *testing.T) {
 	reached := reachedFaults(t)
-	prefixes := []string{"object:Upload:", "etcd-call:Txn:", "etcd-call:Watch:", "peer-message:to:1:", "peer-message:from:1:", "client-request:response:Fetch:", "flag:"}
+	prefixes := []string{"object:Upload:", "etcd-call:Txn:", "etcd-call:Watch:", "peer-message:to:1:", "peer-message:from:1:", "client-request:response:Fetch:"}
 	for _, kind := range fileKinds {
 		prefixes = append(prefixes, "file:"+kind+":write:")
+	}
+	for _, flag := range metadata.RetentionFlags {
+		prefixes = append(prefixes, "flag:"+flag+":")
 	}
 	for _, prefix := range prefixes {
 		if !slices.ContainsFunc(reached, func(name string) bool { return strings.HasPrefix(name, prefix) }) {

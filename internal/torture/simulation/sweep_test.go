@@ -36,8 +36,11 @@ const (
 	reachedPrefix    = "reached: "
 )
 
-// examples are swept by default.
-var examples = []string{stopped, "object:all:server-error", "file:segment:open:EACCES", "etcd-call:all:refused", "flag:offsets-retention:differs:from-start"}
+// examples are swept by default. Each needs another way of stepping aside.
+var examples = []string{
+	stopped, "object:all:server-error", "object:ReadRange:not-found", "object:Upload:hang", "file:segment:open:EACCES", "file:segment:read:hang",
+	"etcd-call:all:refused", "etcd-call:Txn:denied", "etcd-call:Watch:hang", "flag:offsets-retention:differs:from-start",
+}
 
 // TestSweep gives one of three nodes each generated fault that it can meet, in a cluster of its own.
 func TestSweep(t *testing.T) {
