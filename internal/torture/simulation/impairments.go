@@ -49,7 +49,9 @@ func (c *cluster) Impairments() map[string][]torture.Impairment {
 		"disk": diskImpairments(),
 	}
 	for _, f := range generateFaults() {
-		all[f.seam] = append(all[f.seam], c.impairment(f))
+		imp := c.impairment(f)
+		imp.Unnoticed = imp.Unnoticed || slices.Contains(unnoticedMessages, f.operation)
+		all[f.seam] = append(all[f.seam], imp)
 	}
 	return all
 }

@@ -51,7 +51,11 @@ func fileFaults() []fault {
 		outcomes = append(outcomes, effect{unix.ErrnoName(errno), errno})
 	}
 	names := slices.Compact(slices.Sorted(maps.Values(fileOperations())))
-	return alsoFromStart(combine(fileSeam, append([]string{oneSegment}, fileKinds...), slices.DeleteFunc(names, func(name string) bool { return name == "" }), outcomes...))
+	faults := combine(fileSeam, append([]string{oneSegment}, fileKinds...), names, outcomes...)
+	return alsoFromStart(slices.DeleteFunc(faults, func(f fault) bool {
+		removes := f.name == string(vfs.OpRemove) || f.name == string(vfs.OpRemoveAll)
+		return f.name == "" || removes && f.outcome.err == syscall.ENOENT // which says that the file is gone
+	}))
 }
 
 // fileOperations calls each method of vfs that can fail, and returns by its name what the hook has seen.

@@ -33,6 +33,16 @@ func peerFaults() []fault {
 	return combine(peerSeam, []string{"to", "from"}, kinds, dropped, refused)
 }
 
+// unnoticedMessages are those whose loss is still worse than a stopped node. Nodes detect a broken link by its
+// pings, and nothing detects the loss of one kind of message beside them. The sweep judges these faults in
+// full, and fails. Seeds judge only the recovery, so that they can go on to other faults.
+var unnoticedMessages = []operation{
+	{peerSeam, "from", "1"}, {peerSeam, "from", "7"}, // appends and heartbeats
+	{peerSeam, "from", "80"}, {peerSeam, "to", "80"}, // who leads
+	{peerSeam, "from", "105"}, {peerSeam, "to", "105"}, {peerSeam, "from", "106"}, // transactions
+	{peerSeam, "from", "113"}, {peerSeam, "to", "114"}, // share groups
+}
+
 func clientFaults() []fault {
 	var keys []string
 	for key := range int16(kmsg.MaxKey + 1) {
