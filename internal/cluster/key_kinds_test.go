@@ -75,7 +75,7 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 
 func filledFields(v *View) (names []string) {
 	for field, value := range reflect.ValueOf(*v).Fields() {
-		if field.Name != "policy" && field.Name != "versions" && !value.IsZero() && (value.Kind() != reflect.Map || value.Len() > 0) {
+		if field.Name != "policy" && field.Name != "versions" && field.Name != "Served" && !value.IsZero() && (value.Kind() != reflect.Map || value.Len() > 0) {
 			names = append(names, field.Name)
 		}
 	}

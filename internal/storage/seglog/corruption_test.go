@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -57,6 +58,8 @@ func TestUnreadableSegmentIsCorrupt(t *testing.T) {
 		"missing":    func(r *rig) { expect.NoError(r.t, r.disk.Remove("log/"+logName(0))) },
 		"short":      func(r *rig) { r.edit(logName(0), cutTo(50)) },
 		"bad sector": func(r *rig) { r.disk.Break("^read log/0+.log", syscall.EIO) },
+		"bad owner":  func(r *rig) { r.disk.Break("^open log/0+.log", syscall.EACCES) },
+		"bad mount":  func(r *rig) { r.disk.Break("^read log/0+.log", syscall.ESTALE) },
 		"record":     func(r *rig) { r.edit(logName(0), setByte(80, 9)) },
 	} {
 		for _, lost := range []string{"nothing", indexName(0)} {
@@ -71,7 +74,11 @@ func TestUnreadableSegmentIsCorrupt(t *testing.T) {
 				wantDamage(t, errOf(r.Compact(t.Context(), CompactRequest{Seq: 1, UpTo: 4})))
 				d, err := r.Pin().Digest(DigestRequest{To: 4})
 				expect.That(err, d.Next, len(d.Damage), d.Cursor.Damaged).Is(t, nil, 4, 1, true)
-				expect.That(r.Mend(0, "aside", peer.ReadAt)).Is(t, true, nil)
+				if repaired, err := r.Mend(0, "aside", peer.ReadAt); strings.HasPrefix(name, "bad") {
+					wantDamage(t, err) // the new file has the same fault
+				} else {
+					expect.That(repaired, err).Is(t, true, nil)
+				}
 				sameFiles(t, r.disk.Mem, "log", peer)
 			})
 		}

@@ -58,7 +58,8 @@ func TestReadsWithFailures(t *testing.T) {
 	testdisk.Sweep(t, func(t *testing.T, d *testdisk.Disk) {
 		r := rigOn(t, d, 10)
 		expect.NoError(t, d.RemoveAll("log/"+indexName(4)))
-		d.Try(t, "index$", func() error {
+		corrupt := 0
+		if !d.Try(t, "index$", func() error {
 			at, _, found, err := r.OffsetForTimestamp(105)
 			expect.That(found, at == 5).Is(t, err == nil, err == nil)
 			at, _, found, maxErr := r.MaxTimestamp()
@@ -66,11 +67,13 @@ func TestReadsWithFailures(t *testing.T) {
 			data, readErr := r.Read(3, 1000, true, 10)
 			expect.That(len(flat(data)) == 100).Is(t, readErr == nil)
 			return errors.Join(err, maxErr, readErr, r.Pin().Prove(0), errOf(r.Pin().Values(t.Context(), ValuesRequest{To: 4}, 0)))
-		})
+		}) {
+			corrupt = 1
+		}
 		r.holds(0, 10)
 		d.Count("")
 		r.holds(0, 10)
-		expect.That(d.Count("^open"), r.corrupt.Load(), r.fatal.Load()).Is(t, 0, 0, 0)
+		expect.That(d.Count("^open"), r.corrupt.Load(), r.fatal.Load()).Is(t, 0, corrupt, 0)
 	})
 }
 

@@ -37,10 +37,8 @@ func (s *segment) open() (*handle, error) {
 		return h, nil
 	}
 	f, err := s.log.fs.Open(s.name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, s.damage(0, "the file is missing")
-	} else if err != nil {
-		return nil, s.damage(0, err.Error())
+	if err != nil {
+		return nil, s.unreadable(0, err)
 	}
 	vfs.AdviseSequential(f)
 	h := &handle{File: f}
@@ -71,6 +69,18 @@ func (s *segment) readFile(p []byte, off int64) error {
 	case err == io.EOF:
 		return s.damage(off+int64(n), fmt.Sprintf("the file ends here, wanted bytes up to %d", off+int64(len(p))))
 	default:
-		return s.damage(off+int64(n), err.Error())
+		return s.unreadable(off+int64(n), err)
 	}
+}
+
+// unreadable reports a failed open or read as corruption. Callers must not take a bad sector or a missing
+// file for a fault of their own files, so only other causes are wrapped.
+func (s *segment) unreadable(at int64, err error) *DamageError {
+	d := s.damage(at, err.Error())
+	if errors.Is(err, fs.ErrNotExist) {
+		d.Reason = "the file is missing"
+	} else if !vfs.Unreadable(err) {
+		d.cause = err
+	}
+	return d
 }

@@ -191,7 +191,7 @@ func (l *Log) index(x extent) ([]indexEntry, error) {
 	defer h.release()
 	entries, _, err = scanFile(h, x.seg.name, info, l.interval)
 	if _, unread := errors.AsType[*fs.PathError](err); unread {
-		return nil, x.seg.damage(0, err.Error())
+		return nil, x.seg.unreadable(0, err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,11 @@ type DamageError struct {
 	File   string
 	Offset int64 // where in the file
 	Reason string
+
+	cause error // may be nil
 }
+
+func (e *DamageError) Unwrap() error { return e.cause }
 
 func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s corrupt at byte %d: %s", e.File, e.Offset, e.Reason)
