@@ -4,12 +4,10 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
 
 // slowFailure is how long a failed probe must have taken for its node to count as hanging.
-const slowFailure = tiering.AbstainAfter / 2
+const slowFailure = abstainAfter / 2
 
 var errProbeHangs = errors.New("its last check of the store has failed slowly, and another is still running")
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -18,6 +19,10 @@ import (
 // minOtherProbes is how many nodes besides the leader should probe before an eviction. Nodes without a
 // replica fill up the number, so that even a single replica cannot evict to a copy that only it uses.
 const minOtherProbes = 2
+
+// abstainAfter is how long an eviction waits for a node that it does not need: one without a replica, or
+// any other once a node has confirmed the objects.
+const abstainAfter = 2 * time.Second
 
 // uploadRequest asks a partition's leader to upload a lost segment again.
 type uploadRequest struct {
@@ -48,7 +53,8 @@ func (in *Service) handleTiering() {
 	})
 }
 
-// ProbeOthers implements tiering.Options.ProbeOthers.
+// ProbeOthers implements tiering.Options.ProbeOthers. A node that fails is left out, unless it has a
+// replica and still runs.
 func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
 	view := in.Store.View()
 	var nodes []int32
@@ -60,17 +66,38 @@ func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Prob
 	for _, r := range view.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: p.Partition}).Replicas {
 		add(r.Node)
 	}
-	ring := slices.Sorted(slices.Values(in.Peers.Peers()))
+	replicas, ring := len(nodes), slices.Sorted(slices.Values(in.Peers.Peers()))
 	self, _ := slices.BinarySearch(ring, in.Self)
 	for _, node := range slices.Concat(ring[self:], ring[:self]) {
 		if len(nodes) < minOtherProbes && view.Wishes[node].State != cluster.WishDecommissioned {
 			add(node)
 		}
 	}
+	results := probeAll(ctx, nodes, replicas, func(ctx context.Context, node int32) tiering.ProbeResult { return in.probeAt(ctx, node, p) })
+	return slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
+		return r.Error != "" && !r.Missing && !(slices.Contains(nodes[:replicas], r.Node) && in.Peers.Alive(r.Node))
+	})
+}
+
+// probeAll asks all nodes at once. Those with replicas come first.
+func probeAll(ctx context.Context, nodes []int32, replicas int, ask func(context.Context, int32) tiering.ProbeResult) []tiering.ProbeResult {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	brief, cancelBrief := context.WithTimeout(ctx, abstainAfter)
+	defer cancelBrief()
+	confirmed := sync.OnceFunc(func() { time.AfterFunc(abstainAfter, cancel) })
 	results := make([]tiering.ProbeResult, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {
-		calls.Go(func() { results[i] = in.probeAt(ctx, node, p) })
+		limit := ctx
+		if i >= replicas {
+			limit = brief
+		}
+		calls.Go(func() {
+			if results[i] = ask(limit, node); results[i].Error == "" {
+				confirmed()
+			}
+		})
 	}
 	calls.Wait()
 	return results

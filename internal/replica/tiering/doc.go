@@ -36,7 +36,7 @@
 //   - The cache is in memory, because one on disk would compete for the space that tiering frees. Equal
 //     shares for each connection would not protect a reader from many slow ones.
 //   - All reachable replicas probe before an eviction, because the leader may use another copy of the
-//     store. One that fails or is slow abstains, as it would if it were stopped.
+//     store. One that fails or is slow abstains, as it would if it were stopped, if another confirms.
 //   - A disk that is filling up overrides local retention and copy lag. Evicting loses nothing, and
 //     refusing producers is worse.
 //   - A recovery plans its adoption before the decision, so that the operator sees it. In doubt the

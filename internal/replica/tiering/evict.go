@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
@@ -44,8 +43,9 @@ func (j *job) evict(ctx context.Context) (found bool, err error) {
 }
 
 // confirm returns the offset up to which this node finds the records, and more nodes find than miss them. A
-// node that cannot tell abstains. Records that none finds are uploaded again. The offset is valid with an
-// error too, which says why it is not greater.
+// node that cannot tell abstains, but this node's word alone is not enough while another replica runs.
+// Records that none finds are uploaded again. The offset is valid with an error too, which says why it is
+// not greater.
 func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -55,10 +55,9 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 		asking.Go(func() { others = j.opts.ProbeOthers(ctx, j.tier.Identity().Topic, p) })
 	}
 	own, lost, err := j.probe(ctx, p)
-	defer time.AfterFunc(AbstainAfter, cancel).Stop()
 	asking.Wait()
 	all := append([]ProbeResult{own}, others...)
-	slices.SortStableFunc(all, func(a, b ProbeResult) int { return cmp.Compare(a.Stored, b.Stored) })
+	slices.SortStableFunc(all, byStored)
 	var outvoted jobs.Failure
 	defer func() { jobs.StoreOutvoted.Report(j.problems.board, j.tier, outvoted) }()
 	for _, r := range all {
@@ -72,6 +71,11 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 		outvoted = jobs.Failure{Err: otherCopy(have, miss), Subjects: jobs.Partition(j.tier.Identity().Topic, p.Partition)}
 		outvoted.Nodes = []int32{r.Node}
 	}
+	if len(others) > 0 { // otherwise a leader on its own copy would evict whenever the real store is down
+		if best := slices.MaxFunc(others, byStored); best.Stored < own.Stored {
+			return best.Stored, fmt.Errorf("no other replica confirms them; node %d reports: %s", best.Node, best.Error)
+		}
+	}
 	switch have, miss := sidesAt(all, own.Stored); {
 	case own.Missing && len(have) > len(miss): // a trial of the object makes this node give up the leadership
 		return own.Stored, objectError{otherCopy(have, miss), Problem{Err: err}.Object()}
@@ -82,6 +86,8 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	}
 	return own.Stored, err
 }
+
+func byStored(a, b ProbeResult) int { return cmp.Compare(a.Stored, b.Stored) }
 
 // sidesAt returns the nodes that find the record at an offset, and those that miss it or an earlier one.
 func sidesAt(all []ProbeResult, offset int64) (have, miss []ProbeResult) {

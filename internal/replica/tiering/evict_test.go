@@ -171,3 +171,33 @@ func TestEvictionFreesTheDisk(t *testing.T) {
 		})
 	})
 }
+
+// The leader finds all 40 uploaded records.
+func TestEvictionNeedsAnotherNodeAndOutvotesOne(t *testing.T) {
+	finds, fails, misses := ProbeResult{Stored: 40}, ProbeResult{Error: "timeout"}, ProbeResult{Stored: 8, Error: "no such object", Missing: true}
+	for name, c := range map[string]struct {
+		others []ProbeResult
+		local  int64
+	}{
+		"alone":                {nil, 40},
+		"one fails":            {[]ProbeResult{fails, finds}, 40},
+		"one misses":           {[]ProbeResult{misses, finds}, 40},
+		"both fail":            {[]ProbeResult{fails, fails}, 0},
+		"the only other fails": {[]ProbeResult{fails}, 0},
+		"both miss":            {[]ProbeResult{misses, misses}, 8},
+		"one fails one misses": {[]ProbeResult{fails, misses}, 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(_ *testing.T, r *rig) {
+				r.uploadFive()
+				r.others.Store(&c.others)
+				if c.local < 40 {
+					r.evictOnly(c.local, false)
+					return
+				}
+				r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+				r.await("the eviction", func() bool { return r.state().Local == 40 })
+			})
+		})
+	}
+}

@@ -17,8 +17,6 @@ const (
 	evictBatch = 16
 	// probeTimeout bounds the age of the evidence when some of the store's responses are slow.
 	probeTimeout = 30 * time.Second
-	// AbstainAfter is how much longer than its own probe a leader waits for those of other nodes.
-	AbstainAfter = 2 * time.Second
 	// peerProbeTimeout leaves another node the time to report its failure.
 	peerProbeTimeout = probeTimeout - 2*time.Second
 )

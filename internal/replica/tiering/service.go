@@ -31,7 +31,7 @@ type Options struct {
 	// Store and Identity are nil on a node without tiered storage.
 	Store    objstore.Store
 	Identity StoreIdentity
-	// ProbeOthers, if not nil, returns the results of the other nodes that vote on an eviction. It ends with ctx.
+	// ProbeOthers, if not nil, returns the results of the other nodes that vote on an eviction.
 	ProbeOthers func(ctx context.Context, topic string, p Probe) []ProbeResult
 
 	Self       int32

@@ -41,6 +41,7 @@ var unnoticedMessages = []operation{
 	{peerSeam, "from", "80"}, {peerSeam, "to", "80"}, // who leads
 	{peerSeam, "from", "105"}, {peerSeam, "to", "105"}, {peerSeam, "from", "106"}, // transactions
 	{peerSeam, "from", "113"}, {peerSeam, "to", "114"}, // share groups
+	{peerSeam, "from", "119"}, // probes of the store
 }
 
 func clientFaults() []fault {
