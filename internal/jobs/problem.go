@@ -29,8 +29,8 @@ type Kind struct {
 	// Scoped promises that a cause names no topic, group or transactional id besides the problem's subjects.
 	// Other causes go only to readers who may describe everything.
 	Scoped bool `json:"scoped,omitempty"`
-	// StepsAside makes the node give its leaderships to nodes without such a problem. The problem must
-	// therefore last while the node leads nothing.
+	// StepsAside makes the node leave its leaderships and clients to nodes without such a problem. The
+	// problem must therefore last while the node leads nothing.
 	StepsAside bool `json:"steps_aside,omitempty"`
 
 	Grace time.Duration `json:"-"` // how long a failure must last

@@ -73,8 +73,8 @@ var (
 var (
 	Loops        = job(Kind{What: "an internal loop is stuck", Remedy: "save the node's log, and restart the node", Scoped: true})
 	Controller   = job(Kind{What: "the controller cannot carry out its decisions", Remedy: checkEtcd})
-	Outdated     = job(Kind{What: "clients are sent to the other nodes", Remedy: "restore that node's connection to etcd; it needs no restart", Grace: time.Second, Scoped: true, StepsAside: true})
-	FileHangs    = job(Kind{What: "a file operation hangs, so other nodes lead", Remedy: "check the disk, its mount and the kernel log (dmesg)", Grace: 20 * time.Second, Scoped: true, StepsAside: true})
+	Outdated     = job(Kind{What: "the metadata is outdated", Remedy: "restore that node's connection to etcd; it needs no restart", Grace: time.Second, Scoped: true, StepsAside: true})
+	FileHangs    = job(Kind{What: "a file operation hangs", Remedy: "check the disk, its mount, the kernel log (dmesg) and the limit of open files", Grace: 20 * time.Second, Scoped: true, StepsAside: true})
 	EtcdWrites   = job(Kind{What: "changes cannot be written to etcd", Remedy: "check the node's etcd user and its connection to etcd", Expiry: slow})
 	StateFile    = job(Kind{What: "state that a restart needs cannot be saved", Remedy: checkDisk})
 	EtcdAlarm    = job(Kind{What: "etcd refuses changes because of an alarm", Remedy: "for NOSPACE, compact and defragment etcd or raise its quota; for CORRUPT, replace that member; then run: etcdctl alarm disarm", Grace: time.Second, Scoped: true})

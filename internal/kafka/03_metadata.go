@@ -175,7 +175,7 @@ func (s *Server) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic, live l
 		rt.ErrorCode = kerr.InvalidTopicException.Code
 	} else if info, ok := s.backend.Topic(*t.Topic); ok {
 		return describeTopic(info, live)
-	} else if s.aside(s.backend.NodeID()) { // it may exist
+	} else if s.opts.Outdated != nil && s.opts.Outdated() { // it may exist
 		rt.ErrorCode = kerr.LeaderNotAvailable.Code
 	} else {
 		rt.ErrorCode = kerr.UnknownTopicOrPartition.Code

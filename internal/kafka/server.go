@@ -71,8 +71,10 @@ type Options struct {
 	RackAware bool
 	// LacksStore reports whether a node cannot read tiered storage. It must not block, and may be nil.
 	LacksStore func(node int32) bool
-	// Aside reports in the same way whether a node sends its clients away. Its metadata may be outdated.
+	// Aside reports in the same way whether a node sends its clients away.
 	Aside func(node int32) bool
+	// Outdated reports in the same way whether this node has missed metadata, and so may not know a topic.
+	Outdated func() bool
 	// Contact is the node's contact with its peers. It must not block, and may be nil.
 	Contact func() health.Contact
 	// LogRequests logs each request when it was answered.

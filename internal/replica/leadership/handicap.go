@@ -8,7 +8,7 @@ import (
 type Conditions interface {
 	CutOff() bool
 	InContact(peer int32) bool
-	Impaired(node int32) bool
+	Aside(node int32) bool
 	LacksStore(node int32) bool
 	HasStore(node int32) bool
 }
@@ -20,15 +20,15 @@ func (h *Balancer) Attach(c Conditions) { h.conditions = c }
 // leadership moves only to a node that is better off.
 type handicaps struct {
 	Conditions
-	corrupt                      func(replica uint64) bool
-	cutOff, impaired, lacksStore bool            // this node
-	tiered                       map[uint64]bool // the local replicas that need the store; nil if all nodes are equal
+	corrupt                   func(replica uint64) bool
+	cutOff, aside, lacksStore bool            // this node
+	tiered                    map[uint64]bool // the local replicas that need the store; nil if all nodes are equal
 }
 
 func (h *Balancer) findHandicaps() handicaps {
 	c := handicaps{
 		Conditions: h.conditions, corrupt: h.IsCorrupt,
-		cutOff: h.conditions.CutOff(), impaired: h.conditions.Impaired(h.Self), lacksStore: h.conditions.LacksStore(h.Self),
+		cutOff: h.conditions.CutOff(), aside: h.conditions.Aside(h.Self), lacksStore: h.conditions.LacksStore(h.Self),
 	}
 	differs := c.LacksStore
 	if c.lacksStore {
@@ -47,7 +47,7 @@ func (h *Balancer) findHandicaps() handicaps {
 
 // yields reports whether a local replica should give its leadership to any node that suits.
 func (c handicaps) yields(replica uint64) bool {
-	return c.cutOff || c.impaired || c.corrupt(replica) || c.lacksStore && c.tiered[replica]
+	return c.cutOff || c.aside || c.corrupt(replica) || c.lacksStore && c.tiered[replica]
 }
 
 // suits reports whether the replica target, on a node, should get the leadership of a local replica.
@@ -55,7 +55,7 @@ func (c handicaps) suits(replica, target uint64, node int32) bool {
 	switch {
 	case c.cutOff: // it can still lead if only the connections to it fail
 		return !c.InContact(node)
-	case c.Impaired(node), c.corrupt(target):
+	case c.Aside(node), c.corrupt(target):
 		return false
 	case !c.tiered[replica]:
 		return true

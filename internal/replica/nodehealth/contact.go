@@ -84,7 +84,7 @@ func (m *Monitor) compareRoom(now time.Time) {
 		if !heard || !m.Peers.Alive(peer) {
 			return now.Sub(m.contact.began) < minorityAfter
 		}
-		return !c.NotReady && !c.CutOff && m.Disks.of(peer).Level < diskspace.Full
+		return !c.NotReady && !c.CutOff && !c.Aside && m.Disks.of(peer).Level < diskspace.Full
 	}))
 }
 

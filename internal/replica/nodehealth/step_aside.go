@@ -6,13 +6,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
-
-// Impaired reports whether a node has lately had a problem that makes others better leaders.
-func (m *Monitor) Impaired(node int32) bool {
-	c, _ := m.conditionOf(node)
-	return impaired(c)
-}
 
 func impaired(c health.Condition) bool { return slices.ContainsFunc(c.Problems, stepsAside) }
 
@@ -24,18 +19,39 @@ func (m *Monitor) Aside(node int32) bool {
 	return c.Aside
 }
 
+// Outdated reports whether this node lacks metadata that a serving peer has.
+func (m *Monitor) Outdated() bool {
+	c, _ := m.conditionOf(m.Self)
+	return has(c, jobs.Outdated)
+}
+
+func has(c health.Condition, k *jobs.Kind) bool {
+	return slices.ContainsFunc(c.Problems, func(p jobs.Problem) bool { return p.Is(k) })
+}
+
+// servingPeers includes full nodes, which serve consumers.
 func (m *Monitor) servingPeers(now time.Time) (all []health.Condition) {
 	for peer, c := range m.slow.conditions(now) {
-		if !c.NotReady && !c.CutOff && !c.Aside && m.Peers.Alive(peer) {
+		if full := c.Space != nil && c.Space.Level >= diskspace.Full; (!c.NotReady || full) && !c.CutOff && !c.Aside && m.Peers.Alive(peer) {
 			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// decideAside reports whether this node is impaired and a serving peer is not. So some node always serves.
+// decideAside reports whether this node is impaired, and at least as many serving peers are not as nodes are.
+// So half of the nodes always serve.
 func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
-	aside := impaired(own) && slices.ContainsFunc(m.servingPeers(now), func(c health.Condition) bool { return !impaired(c) })
+	aside := impaired(own)
+	if aside {
+		fit, unfit := len(slices.DeleteFunc(m.servingPeers(now), impaired)), 1
+		for _, c := range m.slow.conditions(now) {
+			if impaired(c) {
+				unfit++
+			}
+		}
+		aside = fit >= unfit
+	}
 	if was := m.Aside(m.Self); aside && !was {
 		p := own.Problems[slices.IndexFunc(own.Problems, stepsAside)]
 		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", p.Remedy, "cause", p.Cause)
@@ -51,7 +67,7 @@ func (m *Monitor) HasBetterController() bool {
 	unfit := func(node int32) bool {
 		c, _ := m.conditionOf(node)
 		withoutEtcd := c.Controller == 0
-		return withoutEtcd || impaired(c) || slices.ContainsFunc(c.Problems, func(p jobs.Problem) bool { return p.Is(jobs.EtcdWrites) })
+		return withoutEtcd || impaired(c) || has(c, jobs.EtcdWrites)
 	}
 	if !unfit(m.Self) {
 		return false
@@ -59,6 +75,6 @@ func (m *Monitor) HasBetterController() bool {
 	others := slices.DeleteFunc(m.Peers.Peers(), func(peer int32) bool { return !m.InContact(peer) })
 	return len(others) > 0 && !slices.ContainsFunc(others, func(peer int32) bool {
 		_, registered := m.Store.View().Nodes[peer]
-		return unfit(peer) || !registered && !m.Aside(m.Self) // an outdated view may lack a registration
+		return unfit(peer) || !registered && !m.Outdated() // an outdated view may lack a registration
 	})
 }

@@ -38,8 +38,11 @@ func (c *Counted) Remove(name string) error {
 	return c.FS.Remove(name)
 }
 
-// RemoveAll implements FS.
+// RemoveAll implements FS. A tree is not counted, because a sound disk can take minutes for it.
 func (c *Counted) RemoveAll(name string) error {
+	if info, err := c.Stat(name); err == nil && info.IsDir() {
+		return c.FS.RemoveAll(name)
+	}
 	defer c.begin().end()
 	return c.FS.RemoveAll(name)
 }
