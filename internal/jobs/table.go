@@ -59,7 +59,7 @@ var (
 	Compaction     = job(Kind{What: "compaction fails", Remedy: checkDisk, Scoped: true})
 	Snapshot       = job(Kind{What: "snapshots fail, so the write-ahead log grows", Remedy: checkDisk, Expiry: brief})
 	Scrub          = job(Kind{What: "scrubbing is stuck", Remedy: "check the disk and the kernel log (dmesg)", Scoped: true})
-	Repair         = job(Kind{What: "a corrupt segment is not repaired", Remedy: "bring back a node that has an intact copy, or restore a backup"})
+	Repair         = job(Kind{What: "a corrupt segment is not repaired", Remedy: "if the file cannot be opened, correct its owner and permissions; otherwise bring back a node that has an intact copy, or restore a backup"})
 	Replica        = job(Kind{What: "a replica cannot be opened or removed", Remedy: checkDisk, Expiry: brief})
 	Membership     = job(Kind{What: "a raft group cannot change its replicas", Remedy: checkRest, Grace: slow, Expiry: brief})
 	Cleanup        = job(Kind{What: "the files of deleted or moved partitions are not cleaned up", Remedy: checkDisk})

@@ -177,7 +177,7 @@ func (m *repairer) try(ctx context.Context, key corruptSegment, d corruption) {
 		return
 	}
 	if err != nil {
-		jobs.Repair.Report(m.in.Board, key, jobs.Failure{Err: fmt.Errorf("%s: %w", d.err.File, err), While: func() bool { return m.in.Replicas.Holds(key.replica, d.id) }})
+		jobs.Repair.Report(m.in.Board, key, jobs.Failure{Err: fmt.Errorf("%s: %s: %w", d.err.File, d.err.Reason, err), While: func() bool { return m.in.Replicas.Holds(key.replica, d.id) }})
 		m.log.Error("cannot repair a corrupt segment from the other replicas, retrying", "do", "bring back a node that has an intact copy; until then this replica is out of sync",
 			"topic_id", d.id.TopicID, "partition", d.id.Index, "replica", key.replica,
 			"file", d.err.File, "byte", d.err.Offset, "reason", d.err.Reason, "retry_in", d.retry.Peek(), "err", err)
