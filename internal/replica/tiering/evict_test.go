@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
@@ -188,7 +189,7 @@ func TestEvictionNeedsAnotherNodeAndOutvotesOne(t *testing.T) {
 		"one fails one misses": {[]ProbeResult{fails, misses}, 8},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRig(t, func(_ *testing.T, r *rig) {
+			withRig(t, func(t *testing.T, r *rig) {
 				r.uploadFive()
 				r.others.Store(&c.others)
 				if c.local < 40 {
@@ -197,6 +198,9 @@ func TestEvictionNeedsAnotherNodeAndOutvotesOne(t *testing.T) {
 				}
 				r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
 				r.await("the eviction", func() bool { return r.state().Local == 40 })
+				if outvoted := r.service.problems.board.Failures(jobs.StoreOutvoted); (len(outvoted) > 0) != (name == "one misses") {
+					t.Errorf("the board has %v", outvoted)
+				}
 			})
 		})
 	}

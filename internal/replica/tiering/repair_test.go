@@ -159,8 +159,8 @@ func TestEvictionNeedsTheOtherNodes(t *testing.T) {
 			r.evictRest()
 		})
 	}
-	f(false, ": node 3 (b) must be on another copy", has(2), misses(3))
+	f(false, ": node 3 (b) must be on another copy", misses(3))
 	f(false, ": node 1 (/bucket) must be on another copy", misses(2), misses(3))
 	f(true, ": node 1 (/bucket) must be on another copy", has(2), has(3))
-	f(false, "node 3 cannot confirm them: denied", has(2), ProbeResult{Node: 3, Stored: 8, Error: "denied"})
+	f(false, "no other replica confirms them; node 3 reports: denied", ProbeResult{Node: 3, Stored: 8, Error: "denied"})
 }
