@@ -93,7 +93,7 @@ func (ts *trials) wantedLocked(problems []tiering.Problem, now time.Time) map[st
 		case p.Operation == tiering.Uploading:
 			wanted[anyWrite] = true
 		case p.Operation == tiering.Deleting || ts.unread != "":
-		case last != "" && ts.all[last] != nil && ts.all[last].failed:
+		case last != "" && ts.all[last] != nil && (ts.all[last].failed || ts.all[last].first.IsZero()): // until it succeeds
 			ts.unread = last
 		default:
 			ts.unread = p.Object()
