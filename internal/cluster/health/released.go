@@ -42,7 +42,7 @@ type releasedJob struct {
 // releasedCase is a problem of tiered storage or a mirror.
 type releasedCase struct {
 	Why        string   `json:"why"`
-	Subject    string   `json:"subject,omitempty"` // the mirror or topic
+	Subject    string   `json:"subject"` // the mirror or topic
 	Offsets    int64    `json:"offsets,omitempty"`
 	Detail     string   `json:"detail"`
 	Seconds    int64    `json:"seconds"`
