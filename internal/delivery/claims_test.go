@@ -132,7 +132,7 @@ func TestOverdueMemberPassesOverLastDeliveries(t *testing.T) {
 }
 
 func TestClaimDoesNotStopAnOverdueMember(t *testing.T) {
-	a, b, _ := newPair(t, 0, 1)
+	a, b, _ := newPair(t, 0, 3) // only last deliveries: others would pass if b happened to see the member overdue
 	a.expect(0, 1, 2)
 	b.expect()
 	a.expireLocks()
