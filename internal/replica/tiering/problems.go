@@ -3,6 +3,7 @@ package tiering
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -57,6 +58,9 @@ type problems struct {
 	board    *jobs.Board
 	logger   *slog.Logger
 	loggedAt atomic.Int64 // Unix ns
+
+	// mu keeps served from clearing a failure that is reported after it has looked.
+	mu sync.Mutex
 }
 
 // Problems returns the node's current problems, oldest first.
@@ -87,7 +91,9 @@ func (p *problems) note(t partition.Tier, op Operation, offset int64, err error)
 		f.As = jobs.StoreApart
 	}
 	f.Nodes = []int32{p.self}
+	p.mu.Lock()
 	kinds[op].Report(p.board, t, f)
+	p.mu.Unlock()
 	if last := p.loggedAt.Load(); now.Sub(time.Unix(0, last)).Abs() >= logInterval && p.loggedAt.CompareAndSwap(last, now.UnixNano()) {
 		p.logger.Warn("a request to tiered storage failed", "operation", op, "topic", id.Topic, "partition", id.Index, "err", err)
 	}
@@ -95,6 +101,8 @@ func (p *problems) note(t partition.Tier, op Operation, offset int64, err error)
 
 // served records that the offsets in [first, next) were downloaded.
 func (p *problems) served(t partition.Tier, first, next int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if known, _ := jobs.StoreRead.Last(p.board, t).Err.(Problem); !known.Lost || first <= known.offset && known.offset < next {
 		p.note(t, Reading, 0, nil)
 	}
