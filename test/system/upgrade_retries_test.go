@@ -79,8 +79,10 @@ func (u *upgrade) finishRetries() {
 		}
 		acknowledge(map[int64]int8{1: share.Accept, 4: share.Accept, 5: share.Reject}, 1)
 		u.retryCLI(u.current, "group", "config", "set", name, config.ShareBackoff+"=0")
-		acknowledge(map[int64]int8{2: share.Accept}, 2)
 		g.waiting, g.letters = 0, 1
+		// An earlier fetch would get the next record, and a few such attempts would exhaust its deliveries.
+		u.eventually("the end of the back-off in "+name, func() error { return u.compareRetries(name, g) })
+		acknowledge(map[int64]int8{2: share.Accept}, 2)
 		u.want.retries[name] = u.redrive(u.current, name, g, 5)
 	}
 	u.checkLevel7("after the second redrives")
