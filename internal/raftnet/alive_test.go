@@ -2,9 +2,11 @@ package raftnet
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -93,4 +95,29 @@ func TestBusyRaftKeepsItsConnection(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
+}
+
+func TestFailingDialsImpairALinkUntilOneSucceeds(t *testing.T) {
+	var failing atomic.Bool
+	_, a, _, _, _ := pair(t, func(o *Options) {
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if failing.Load() {
+				return nil, syscall.EMFILE
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	})
+	failing.Store(true)
+	if _, err := a.Call(t.Context(), 2, Bulk, FirstUserKind, nil); !errors.Is(err, syscall.EMFILE) {
+		t.Fatalf("got %v", err)
+	}
+	waitFor(t, "an impaired link", func() bool {
+		l := a.Links()
+		return len(l) == 1 && l[0].Impaired && errors.Is(l[0].DialErr, syscall.EMFILE)
+	})
+	if !a.Carries(2) {
+		t.Error("raft is kept from the connections that work")
+	}
+	failing.Store(false)
+	waitFor(t, "a good link", func() bool { l := a.Links(); return len(l) == 1 && !l[0].Impaired })
 }

@@ -16,6 +16,28 @@ type bulkDial struct {
 	err  error
 }
 
+// dialFailures are the failed attempts in a row to open the Bulk connection while the peer is up. The
+// other connections may be much older than a fault that stops only new ones.
+type dialFailures struct {
+	err         error
+	first, last time.Time
+}
+
+func (f *dialFailures) note(err error, now time.Time) {
+	if err == nil || f.err == nil {
+		f.first = now
+	}
+	f.err, f.last = err, now
+}
+
+// lasting returns the last error if attempts have failed for some time.
+func (f *dialFailures) lasting(patience time.Duration) error {
+	if f.last.Sub(f.first) < patience {
+		return nil
+	}
+	return f.err
+}
+
 // bulkConn opens the Bulk connection if there is none. It fails at once when
 // the peer is down.
 func (p *peer) bulkConn(ctx context.Context) (*conn, error) {
@@ -32,12 +54,7 @@ func (p *peer) bulkConn(ctx context.Context) (*conn, error) {
 		p.bulk.touch()
 		return p.bulk, nil
 	}
-	d := p.dialing
-	if d == nil {
-		d = &bulkDial{done: make(chan struct{})}
-		p.dialing = d
-		p.wg.Go(func() { p.runBulk(d) })
-	}
+	d := p.dialBulkLocked()
 	p.mu.Unlock()
 	select {
 	case <-d.done:
@@ -47,6 +64,15 @@ func (p *peer) bulkConn(ctx context.Context) (*conn, error) {
 	}
 }
 
+func (p *peer) dialBulkLocked() *bulkDial {
+	if p.dialing == nil {
+		d := &bulkDial{done: make(chan struct{})}
+		p.dialing = d
+		p.wg.Go(func() { p.runBulk(d) })
+	}
+	return p.dialing
+}
+
 func (p *peer) runBulk(d *bulkDial) {
 	c, err := p.dial(Bulk, 0)
 	p.mu.Lock()
@@ -54,6 +80,9 @@ func (p *peer) runBulk(d *bulkDial) {
 		err = fmt.Errorf("%w: %d", ErrNodeDown, p.node)
 		defer c.fail(err)
 		c = nil
+	}
+	if p.up {
+		p.undialled.note(err, time.Now())
 	}
 	d.c, d.err = c, err
 	p.dialing, p.bulk = nil, c

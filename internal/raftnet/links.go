@@ -55,6 +55,7 @@ func (n *Net) Carries(node int32) bool {
 type Link struct {
 	Node     int32
 	Impaired bool          // it answers pings, but data does not get through
+	DialErr  error         // why new connections keep failing, which also counts as Impaired
 	RTT      time.Duration // of the last pong
 }
 
@@ -62,11 +63,11 @@ type Link struct {
 func (n *Net) Links() (links []Link) {
 	for _, p := range n.allPeers() {
 		p.mu.Lock()
-		up, rtt := p.up, p.rtt
+		up, rtt, dialErr := p.up, p.rtt, p.undialled.lasting(probePatience*n.opts.PingTimeout)
 		p.mu.Unlock()
 		if up {
 			impaired := slices.ContainsFunc(p.slots, func(s *slot) bool { return s.impaired.Load() })
-			links = append(links, Link{p.node, impaired, rtt})
+			links = append(links, Link{p.node, impaired || dialErr != nil, dialErr, rtt})
 		}
 	}
 	slices.SortFunc(links, func(a, b Link) int { return cmp.Compare(a.Node, b.Node) })

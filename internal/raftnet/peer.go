@@ -46,6 +46,7 @@ type peer struct {
 	life      uint64        // of the peer's process when it was last met; 0 before
 	restarted time.Time
 	reborn    bool // it is another process than when the peer was last up
+	undialled dialFailures
 }
 
 // slot is one connection that is kept dialled.
@@ -192,7 +193,7 @@ func (p *peer) down(reason string) {
 func (p *peer) downLocked(reason string) []*conn {
 	if p.up {
 		p.n.lost.Store(int64(max(time.Since(epoch), 1)))
-		p.up = false
+		p.up, p.undialled = false, dialFailures{}
 		p.m.up.Set(0)
 		p.n.events.publish(PeerEvent{Node: p.node, Reason: reason})
 	}
@@ -236,6 +237,9 @@ func (p *peer) tick(now time.Time, late bool) {
 	var idle *conn
 	if p.bulk != nil && p.bulk.idleSince().Before(now.Add(-bulkIdle)) {
 		idle, p.bulk = p.bulk, nil
+	}
+	if p.undialled.err != nil && now.Sub(p.undialled.last) > o.PingTimeout {
+		p.dialBulkLocked() // so that the end of the fault shows
 	}
 	conns := make([]*conn, 0, 1+len(p.slots))
 	for _, s := range p.slots[1:] {

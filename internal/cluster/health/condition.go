@@ -142,7 +142,7 @@ func links(in *Input) (found []Finding) {
 			return slices.DeleteFunc(slices.Clone(c.Lost), func(peer int32) bool { return in.starved(peer) || in.starved(id) })
 		})
 	add("link-impaired", "pings pass %s, but data does not",
-		"check the MTU on that path (ping -M do -s 1472 HOST), and firewalls that drop established connections",
+		"check the MTU on that path (ping -M do -s 1472 HOST), and firewalls that drop established or new connections",
 		func(_ int32, c Condition) []int32 { return c.Impaired })
 	var slowest int64
 	for _, c := range in.Conditions {

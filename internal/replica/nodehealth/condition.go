@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 // Each node measures its own condition and sends it to its peers with its diskReport. That
@@ -132,6 +133,8 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.Erasure = m.lateErasure()
 	own.SetSpace(m.Disks.of(m.Self))
 	own.Served = m.compareMetadata(now)
+	links := m.Host.Net().Links()
+	jobs.PeerDials.Note(m.Board, nil, dialsFail(links))
 	own.SetProblems(m.Board.Problems())
 	m.measureStore(&own)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
@@ -154,7 +157,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slow, unheard := make(map[int32]int), make(map[int32]int)
-	for _, l := range m.Host.Net().Links() {
+	for _, l := range links {
 		own.Reaches = append(own.Reaches, l.Node)
 		if l.Impaired {
 			own.Impaired = append(own.Impaired, l.Node)
@@ -183,6 +186,14 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	}
 	c.own.Store(&own)
 	return own
+}
+
+// dialsFail returns an error if this node cannot open a connection to any peer that is up.
+func dialsFail(links []raftnet.Link) error {
+	if len(links) == 0 || slices.ContainsFunc(links, func(l raftnet.Link) bool { return l.DialErr == nil }) {
+		return nil
+	}
+	return links[0].DialErr
 }
 
 // Blocked lists the replicas here that take no records, the gravest first.

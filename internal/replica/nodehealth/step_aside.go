@@ -29,29 +29,37 @@ func has(c health.Condition, k *jobs.Kind) bool {
 	return slices.ContainsFunc(c.Problems, func(p jobs.Problem) bool { return p.Is(k) })
 }
 
-// servingPeers includes full nodes, which serve consumers.
+// serves is also true for a full node, which serves consumers.
+func serves(c health.Condition) bool {
+	full := c.Space != nil && c.Space.Level >= diskspace.Full
+	return (!c.NotReady || full) && !c.CutOff && !c.Aside
+}
+
 func (m *Monitor) servingPeers(now time.Time) (all []health.Condition) {
 	for peer, c := range m.slow.conditions(now) {
-		if full := c.Space != nil && c.Space.Level >= diskspace.Full; (!c.NotReady || full) && !c.CutOff && !c.Aside && m.Peers.Alive(peer) {
+		if serves(c) && m.Peers.Alive(peer) {
 			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// decideAside reports whether this node is impaired, and at least as many serving peers are not as nodes are.
+// othersSuffice reports whether an impaired node has at least as many fit peers as there are impaired nodes.
 // So half of the nodes always serve.
-func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
-	aside := impaired(own)
-	if aside {
-		fit, unfit := len(slices.DeleteFunc(m.servingPeers(now), impaired)), 1
-		for _, c := range m.slow.conditions(now) {
-			if impaired(c) {
-				unfit++
-			}
+func othersSuffice(peers map[int32]health.Condition, alive func(int32) bool) bool {
+	fit, unfit := 0, 1
+	for peer, c := range peers {
+		if impaired(c) {
+			unfit++
+		} else if serves(c) && alive(peer) {
+			fit++
 		}
-		aside = fit >= unfit
 	}
+	return fit >= unfit
+}
+
+func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
+	aside := impaired(own) && othersSuffice(m.slow.conditions(now), m.Peers.Alive)
 	if was := m.Aside(m.Self); aside && !was {
 		p := own.Problems[slices.IndexFunc(own.Problems, stepsAside)]
 		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", p.Remedy, "cause", p.Cause)

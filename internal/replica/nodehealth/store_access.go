@@ -1,6 +1,11 @@
 package nodehealth
 
-import "github.com/raftsman/raftsman/internal/cluster/health"
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
+)
 
 // measureStore has the store probed while this node's requests fail, or a peer lacks the store.
 // own has its problems already.
@@ -14,7 +19,7 @@ func (m *Monitor) measureStore(own *health.Condition) {
 	trials, worse := m.CompareStore(problems, others)
 	own.StoreTrials = trials
 	own.StoreAccess = m.ProbeStore(doubt || len(own.Store)+len(trials) > 0)
-	if worse {
+	if apart := m.Board.Failures(jobs.StoreMinority); worse || len(apart) > 0 && time.Since(apart[0].Since) > jobs.StoreMinority.Grace {
 		own.StoreAccess = health.StoreLacking
 	}
 }

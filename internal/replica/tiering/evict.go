@@ -44,7 +44,7 @@ func (j *job) evict(ctx context.Context) (found bool, err error) {
 
 // confirm returns the offset up to which this node finds the records, and more nodes find than miss them. A
 // node that cannot tell abstains, but this node's word alone is not enough while another replica runs.
-// Records that none finds are uploaded again. The offset is valid with an error too, which says why it is
+// Records that none finds, or that most miss, are uploaded again. The offset is valid with an error too, which says why it is
 // not greater.
 func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -58,17 +58,24 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	asking.Wait()
 	all := append([]ProbeResult{own}, others...)
 	slices.SortStableFunc(all, byStored)
-	var outvoted jobs.Failure
-	defer func() { jobs.StoreOutvoted.Report(j.problems.board, j.tier, outvoted) }()
+	var outvoted, minority jobs.Failure
+	defer func() {
+		jobs.StoreOutvoted.Report(j.problems.board, j.tier, outvoted)
+		jobs.StoreMinority.Report(j.problems.board, j.tier, minority)
+	}()
 	for _, r := range all {
 		if !r.Missing || r.Stored >= own.Stored {
 			continue
 		}
 		have, miss := sidesAt(all, r.Stored)
-		if len(have) <= len(miss) { // another upload would only reach one of the copies again
-			return r.Stored, otherCopy(have, miss)
+		apart := jobs.Failure{Err: otherCopy(have, miss), Subjects: jobs.Partition(j.tier.Identity().Topic, p.Partition)}
+		if len(have) < len(miss) {
+			minority = apart
 		}
-		outvoted = jobs.Failure{Err: otherCopy(have, miss), Subjects: jobs.Partition(j.tier.Identity().Topic, p.Partition)}
+		if len(have) <= len(miss) { // another upload would only reach this node's copy again
+			return r.Stored, apart.Err
+		}
+		outvoted = apart
 		outvoted.Nodes = []int32{r.Node}
 	}
 	if len(others) > 0 { // otherwise a leader on its own copy would evict whenever the real store is down
@@ -79,10 +86,10 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	switch have, miss := sidesAt(all, own.Stored); {
 	case own.Missing && len(have) > len(miss): // a trial of the object makes this node give up the leadership
 		return own.Stored, objectError{otherCopy(have, miss), Problem{Err: err}.Object()}
+	case isLost(err) && (len(have) == 0 || own.Missing && len(have) < len(miss)):
+		err = j.requestRepairs(lost, err)
 	case len(have) > 0 && len(miss) > 0 && err != nil:
 		return own.Stored, otherCopy(have, miss)
-	case len(have) == 0 && isLost(err):
-		err = j.requestRepairs(lost, err)
 	}
 	return own.Stored, err
 }

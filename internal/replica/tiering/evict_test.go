@@ -194,6 +194,9 @@ func TestEvictionNeedsAnotherNodeAndOutvotesOne(t *testing.T) {
 				r.others.Store(&c.others)
 				if c.local < 40 {
 					r.evictOnly(c.local, false)
+					if apart := r.service.problems.board.Failures(jobs.StoreMinority); (len(apart) > 0) != (name == "both miss") {
+						t.Errorf("the board has %v", apart)
+					}
 					return
 				}
 				r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })

@@ -155,7 +155,9 @@ func (m *member) start() error {
 		cfg.ObjectStore = storeSeam{m.store, m.pass}
 	}
 	m.serving.Store(false)
-	m.passFlags(&cfg)
+	if err := m.passFlags(&cfg); err != nil {
+		return err
+	}
 	n, err := node.New(cfg)
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", m.at, err)

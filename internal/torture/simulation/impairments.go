@@ -49,14 +49,12 @@ func (c *cluster) Impairments() map[string][]torture.Impairment {
 		"disk": diskImpairments(),
 	}
 	for _, f := range generateFaults() {
-		imp := c.impairment(f)
-		imp.Unnoticed = imp.Unnoticed || slices.Contains(unnoticedMessages, f.operation)
 		// Each group is a procedure that takes minutes, so more of them would crowd out the crashes.
 		group := "call"
 		if f.seam == fileSeam {
 			group = "file"
 		}
-		all[group] = append(all[group], imp)
+		all[group] = append(all[group], c.impairment(f))
 	}
 	return all
 }

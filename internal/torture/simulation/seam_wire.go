@@ -21,8 +21,10 @@ var (
 	refused = effect{"refused", errors.New("refused")}
 )
 
-// unknownKind is a kind of peer message that has no handler.
-const unknownKind = 255
+const (
+	unknownKind = 255 // of peer message; it has no handler
+	helloHeader = 10  // bytes
+)
 
 // peerFaults names messages by their kind: see package raftnet, peers/kinds.go and replication.KindUser.
 func peerFaults() []fault {
@@ -33,15 +35,14 @@ func peerFaults() []fault {
 	return combine(peerSeam, []string{"to", "from"}, kinds, dropped, refused)
 }
 
-// unnoticedMessages are those whose loss is still worse than a stopped node. Nodes detect a broken link by its
-// pings, and nothing detects the loss of one kind of message beside them. The sweep judges these faults in
-// full, and fails. Seeds judge only the recovery, so that they can go on to other faults.
-var unnoticedMessages = []operation{
+// vitalMessages are those without which a node cannot lead or coordinate. A network loses them only with the
+// rest of their connection, which is what nodes detect. So their loss alone is judged only after it ends (ADR 70).
+var vitalMessages = []operation{
 	{peerSeam, "from", "1"}, {peerSeam, "from", "7"}, // appends and heartbeats
 	{peerSeam, "from", "80"}, {peerSeam, "to", "80"}, // who leads
 	{peerSeam, "from", "105"}, {peerSeam, "to", "105"}, {peerSeam, "from", "106"}, // transactions
 	{peerSeam, "from", "113"}, {peerSeam, "to", "114"}, // share groups
-	{peerSeam, "from", "119"}, // probes of the store
+	{peerSeam, "from", "119"}, // votes on evictions
 }
 
 func clientFaults() []fault {
@@ -92,12 +93,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // peerSeam filters a connection to a peer. A refused message arrives as one that the receiver does not know.
 func (m *member) peerSeam(conn net.Conn) net.Conn {
-	const helloHeader, frameHeader, checksum = 10, 40, 4
+	const frameHeader, checksum = 40, 4
 	peer := m.c.memberAt(conn.RemoteAddr())
 	if peer == nil || conn.RemoteAddr().String() != peer.at.Addr(7070).String() {
 		return conn
 	}
-	f := &filter{Conn: conn, headerBytes: helloHeader}
+	f := &filter{Conn: newPeerConn(conn, m, peer), headerBytes: helloHeader}
 	f.judge = func(header []byte) (int, bool) {
 		if len(header) == helloHeader {
 			f.headerBytes = frameHeader

@@ -53,7 +53,7 @@ func (f fault) String() string {
 }
 
 func generateFaults() []fault {
-	return slices.Concat(fileFaults(), storeFaults(), etcdFaults(), peerFaults(), clientFaults(), flagFaults())
+	return slices.Concat(fileFaults(), storeFaults(), etcdFaults(), linkFaults(), peerFaults(), clientFaults(), flagFaults())
 }
 
 // combine returns a fault for each subject, operation and outcome.
@@ -151,7 +151,7 @@ func (f *activeFault) strike(ctx context.Context) error {
 
 func (c *cluster) impairment(f fault) torture.Impairment {
 	return torture.Impairment{
-		Name: f.String(), Unnoticed: f.seam == clientSeam,
+		Name: f.String(), Unnoticed: f.seam == clientSeam || slices.Contains(vitalMessages, f.operation),
 		Possible: func() bool { return c.census.reaches(f) },
 		Begin:    func(victim torture.Node, rnd *rand.Rand) (func() error, error) { return victim.(*member).begin(f, rnd) },
 	}
