@@ -2,7 +2,8 @@
 # Proves that `raftsman torture` finds bugs: for each patch in planted/, which puts one
 # plausible mistake into a copy of the code, nodes that are processes of the patched
 # binary are tortured by the unpatched one, with other seeds until it finds a violation.
-# Where a patch says so it is the simulation that must find it, with the operator or switches if it names those.
+# Where a patch says so it is the simulation that must find it, with the operator or switches if it names those,
+# or the sweep of those generated faults that it names.
 #
 #   test/torture/planted.sh [NAME...]
 #
@@ -35,6 +36,12 @@ simulate() {
 	sed -nE 's/^ +run_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }
 
+# sweep prints the generated faults that the patched copy does not survive.
+sweep() {
+	make -C "$work/tree" sweep FAULTS="$1" >"$work/out" 2>&1 || true
+	sed -nE 's/^ +sweep_test\.go:[0-9]+: ([^ ]+): exit status.*/\1/p' "$work/out" | awk '{printf "%s, ", $1}'
+}
+
 missed=0 n=0
 for patch in "${patches[@]}"; do
 	name=$(basename "$patch" .patch)
@@ -48,6 +55,8 @@ for patch in "${patches[@]}"; do
 	start=$SECONDS seed=0 found=
 	if grep -q '^Found by the simulation' "$patch"; then
 		found=$(simulate)
+	elif faults=$(sed -n 's/^Found by the sweep of //p' "$patch") && [ -n "$faults" ]; then
+		found=$(sweep "$faults")
 	fi
 	while [ -z "$found" ] && [ $((SECONDS - start)) -lt "$limit" ]; do
 		seed=$((seed + 1))
