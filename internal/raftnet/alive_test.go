@@ -111,6 +111,10 @@ func TestFailingDialsImpairALinkUntilOneSucceeds(t *testing.T) {
 	if _, err := a.Call(t.Context(), 2, Bulk, FirstUserKind, nil); !errors.Is(err, syscall.EMFILE) {
 		t.Fatalf("got %v", err)
 	}
+	var once dialFailures
+	if once.note(syscall.EMFILE, time.Now()); once.lasting(time.Second) != nil {
+		t.Error("one failure counts as lasting")
+	}
 	waitFor(t, "an impaired link", func() bool {
 		l := a.Links()
 		return len(l) == 1 && l[0].Impaired && errors.Is(l[0].DialErr, syscall.EMFILE)

@@ -64,6 +64,17 @@ func (p *peer) bulkConn(ctx context.Context) (*conn, error) {
 	}
 }
 
+// TryDials opens the Bulk connections that are closed, so that Links soon tells whether new connections work.
+func (n *Net) TryDials() {
+	for _, p := range n.allPeers() {
+		p.mu.Lock()
+		if p.up && p.bulk == nil {
+			p.dialBulkLocked()
+		}
+		p.mu.Unlock()
+	}
+}
+
 func (p *peer) dialBulkLocked() *bulkDial {
 	if p.dialing == nil {
 		d := &bulkDial{done: make(chan struct{})}

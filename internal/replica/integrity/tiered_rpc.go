@@ -53,18 +53,19 @@ func (in *Service) handleTiering() {
 	})
 }
 
-// ProbeOthers implements tiering.Options.ProbeOthers. A node that fails is left out, unless it has a
-// replica and still runs.
+// ProbeOthers implements tiering.Options.ProbeOthers. A node that fails is left out, unless it has a replica.
 func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
 	view := in.Store.View()
-	var nodes []int32
+	var nodes, holders []int32
 	add := func(node int32) {
 		if node != in.Self && in.Peers.Alive(node) && !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
 		}
 	}
 	for _, r := range view.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: p.Partition}).Replicas {
-		add(r.Node)
+		if add(r.Node); r.Node != in.Self {
+			holders = append(holders, r.Node)
+		}
 	}
 	replicas, ring := len(nodes), slices.Sorted(slices.Values(in.Peers.Peers()))
 	self, _ := slices.BinarySearch(ring, in.Self)
@@ -74,9 +75,21 @@ func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Prob
 		}
 	}
 	results := probeAll(ctx, nodes, replicas, func(ctx context.Context, node int32) tiering.ProbeResult { return in.probeAt(ctx, node, p) })
-	return slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
-		return r.Error != "" && !r.Missing && !(slices.Contains(nodes[:replicas], r.Node) && in.Peers.Alive(r.Node))
+	return votes(results, holders, p.History.Local)
+}
+
+// votes has a result for each holder of a replica, even one that is down: an eviction cannot commit
+// without one of them, and they may be back by then.
+func votes(results []tiering.ProbeResult, holders []int32, from int64) []tiering.ProbeResult {
+	results = slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
+		return r.Error != "" && !r.Missing && !slices.Contains(holders, r.Node)
 	})
+	for _, node := range holders {
+		if !slices.ContainsFunc(results, func(r tiering.ProbeResult) bool { return r.Node == node }) {
+			results = append(results, tiering.ProbeResult{Node: node, Stored: from, Error: "it is down"})
+		}
+	}
+	return results
 }
 
 // probeAll asks all nodes at once. Those with replicas come first.
@@ -85,7 +98,10 @@ func probeAll(ctx context.Context, nodes []int32, replicas int, ask func(context
 	defer cancel()
 	brief, cancelBrief := context.WithTimeout(ctx, abstainAfter)
 	defer cancelBrief()
-	confirmed := sync.OnceFunc(func() { time.AfterFunc(abstainAfter, cancel) })
+	confirmed := sync.OnceFunc(func() {
+		timer := time.AfterFunc(abstainAfter, cancel)
+		context.AfterFunc(ctx, func() { timer.Stop() })
+	})
 	results := make([]tiering.ProbeResult, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {

@@ -12,7 +12,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 // Each node measures its own condition and sends it to its peers with its diskReport. That
@@ -134,7 +133,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.SetSpace(m.Disks.of(m.Self))
 	own.Served = m.compareMetadata(now)
 	links := m.Host.Net().Links()
-	jobs.PeerDials.Note(m.Board, nil, dialsFail(links))
+	m.compareDials(links, now)
 	own.SetProblems(m.Board.Problems())
 	m.measureStore(&own)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
@@ -186,14 +185,6 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	}
 	c.own.Store(&own)
 	return own
-}
-
-// dialsFail returns an error if this node cannot open a connection to any peer that is up.
-func dialsFail(links []raftnet.Link) error {
-	if len(links) == 0 || slices.ContainsFunc(links, func(l raftnet.Link) bool { return l.DialErr == nil }) {
-		return nil
-	}
-	return links[0].DialErr
 }
 
 // Blocked lists the replicas here that take no records, the gravest first.

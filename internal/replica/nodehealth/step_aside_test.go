@@ -1,12 +1,10 @@
 package nodehealth
 
 import (
-	"io"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
@@ -34,11 +32,4 @@ func TestHalfOfTheNodesKeepServing(t *testing.T) {
 	f(true, fit, fit, unfit)
 	f(false, unfit, unfit, fit, fit)
 	f(false, unfit, health.Condition{NotReady: true}, fit, fit) // the last one is down
-}
-
-func TestOnePeerThatTakesNoConnectionIsNotThisNodesFault(t *testing.T) {
-	fails := raftnet.Link{DialErr: io.EOF}
-	expect.That(dialsFail(nil) == nil).Is(t, true)
-	expect.That(dialsFail([]raftnet.Link{fails, {}}) == nil).Is(t, true)
-	expect.That(dialsFail([]raftnet.Link{fails, fails}) == nil).Is(t, false)
 }

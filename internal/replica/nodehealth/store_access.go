@@ -1,8 +1,6 @@
 package nodehealth
 
 import (
-	"time"
-
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
 )
@@ -19,7 +17,7 @@ func (m *Monitor) measureStore(own *health.Condition) {
 	trials, worse := m.CompareStore(problems, others)
 	own.StoreTrials = trials
 	own.StoreAccess = m.ProbeStore(doubt || len(own.Store)+len(trials) > 0)
-	if apart := m.Board.Failures(jobs.StoreMinority); worse || len(apart) > 0 && time.Since(apart[0].Since) > jobs.StoreMinority.Grace {
+	if worse || has(*own, jobs.StoreMinority) {
 		own.StoreAccess = health.StoreLacking
 	}
 }

@@ -43,7 +43,8 @@ func (j *job) evict(ctx context.Context) (found bool, err error) {
 }
 
 // confirm returns the offset up to which this node finds the records, and more nodes find than miss them. A
-// node that cannot tell abstains, but this node's word alone is not enough while another replica runs.
+// node that cannot tell abstains, but this node's word alone is not enough if there are other replicas, or
+// if nodes have contradicted it.
 // Records that none finds, or that most miss, are uploaded again. The offset is valid with an error too, which says why it is
 // not greater.
 func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
@@ -56,6 +57,9 @@ func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	}
 	own, lost, err := j.probe(ctx, p)
 	asking.Wait()
+	if len(others) == 0 && jobs.StoreEvict.Last(j.problems.board, j.tier).As == jobs.StoreApart {
+		return p.History.Local, fmt.Errorf("no other node confirms them, and this one may be on %w", ErrOtherCopy)
+	}
 	all := append([]ProbeResult{own}, others...)
 	slices.SortStableFunc(all, byStored)
 	var outvoted, minority jobs.Failure

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -170,6 +171,33 @@ func TestEvictionFreesTheDisk(t *testing.T) {
 			_, err := r.disk.Stat(partition.SegmentFile(r.p.Dir(), 0, 0))
 			return errors.Is(err, fs.ErrNotExist)
 		})
+	})
+}
+
+func TestContradictedLeaderDoesNotEvictAlone(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.uploadFive()
+		r.others.Store(&[]ProbeResult{{Stored: 8, Error: "no such object", Missing: true}})
+		r.evictOnly(8, false)
+		r.others.Store(new([]ProbeResult))
+		r.await("a vote without the others", func() bool {
+			p := r.service.Problems()
+			return r.state().Local > 8 || len(p) == 1 && strings.Contains(p[0].Err.Error(), "no other node confirms")
+		})
+		prints(t, 8)(r.state().Local)
+		r.others.Store(&[]ProbeResult{{Stored: 40}})
+		r.await("the eviction", func() bool { return r.state().Local == 40 })
+	})
+}
+
+// A former leader has uploaded a segment to its own copy of the store.
+func TestSegmentThatMostNodesMissIsUploadedAgain(t *testing.T) {
+	withRig(t, func(_ *testing.T, r *rig) {
+		r.lose(r.uploadFive()[0])
+		uploads := r.store.count("put")
+		r.others.Store(&[]ProbeResult{{Stored: 40}, {Error: "no such object", Missing: true}})
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+		r.await("another upload", func() bool { return r.store.count("put") > uploads })
 	})
 }
 

@@ -155,7 +155,7 @@ func TestEvictionNeedsTheOtherNodes(t *testing.T) {
 			if err := r.service.Problems()[0].Err; !strings.Contains(err.Error(), want) || r.store.count("put") > 0 {
 				t.Errorf("%d writes and %q, want none and %q", r.store.count("put"), err, want)
 			}
-			r.others.Store(nil)
+			r.others.Store(&[]ProbeResult{has(2)})
 			r.evictRest()
 		})
 	}
