@@ -103,7 +103,7 @@ func (y *yardstick) endure(ctx context.Context, imp torture.Impairment, well []t
 	if gone && imp.CopyGone(y.victim) {
 		err = reports.findCalm(fmt.Errorf("%s has lost a copy", y.victim))
 	}
-	if err == nil && imp.Scope == torture.OneNode {
+	if err == nil && imp.Scope == torture.OneNode && !imp.Unnoticed {
 		err = violates(noFalseCalm, await(ctx, patience, func(ctx context.Context) error { return y.findUnnamedCost(ctx, well[0]) }))
 	}
 	return served, cmp.Or(err, reports.findBlame())
