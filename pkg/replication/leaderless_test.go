@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // openAll opens the group on all of n nodes.
@@ -29,6 +30,9 @@ func (h *hosts) openAll(n int32) {
 func TestFirstLeaderIsThePreferred(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
+	for _, host := range h.up { // an election waits only for nodes that are connected
+		testwait.True(t, "all connections", func() bool { return len(host.Net().Links()) == 2 })
+	}
 	for _, id := range []int32{3, 1, 2} {
 		h.open(id, 2, 1, 3)
 	}

@@ -14,7 +14,7 @@ import (
 func (m *Monitor) compareDials(links []raftnet.Link, now time.Time) {
 	peers := m.slow.conditions(now)
 	for _, c := range peers {
-		if len(c.Impaired) > 0 {
+		if len(c.Impaired) > 1 {
 			m.Host.Net().TryDials()
 			break
 		}
