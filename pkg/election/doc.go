@@ -12,6 +12,7 @@
 // passes without a renewal the session is over, whatever etcd may answer
 // afterwards. The lease's keys may outlive the session for a moment; the
 // session never outlives them, except while the process itself is stopped.
+// Renewals share a stream, so they cause no logins.
 //
 // # Register
 //

@@ -22,7 +22,7 @@ func (s *Session) sweep(ctx context.Context, name string) {
 func (s *Session) sweepOnce(ctx context.Context, name string) {
 	rctx, cancel := context.WithTimeout(ctx, s.ttl/4)
 	defer cancel()
-	resp, err := s.client.Get(rctx, name+"/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	resp, err := s.client.Get(rctx, name+"/", clientv3.WithPrefix()) // with only keys, etcd 3.7 omits the leases
 	if err != nil {
 		return // the campaign itself says what is wrong with etcd
 	}

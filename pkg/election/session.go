@@ -59,6 +59,7 @@ type Session struct {
 	ctx    context.Context // ends with the session; its cause says why
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
+	idle   chan *leaseStream // open, with no renewal under way
 
 	mu         sync.Mutex
 	deadline   time.Time
@@ -87,6 +88,7 @@ func NewSession(ctx context.Context, client *clientv3.Client, cfg SessionConfig)
 		client: client, cfg: cfg, lease: grant.ID,
 		ttl:        time.Duration(grant.TTL) * time.Second,
 		candidates: map[string]bool{},
+		idle:       make(chan *leaseStream, renewalCopies-1),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.mu.Lock()
@@ -232,41 +234,6 @@ func (s *Session) gone(err error) bool {
 	return true
 }
 
-// renewalCopies is how often one renewal is sent at most.
-const renewalCopies = 3
-
-// renewOnce tries one renewal for a quarter of the TTL. While there is no response it sends further copies,
-// which the client gives to other members: one may hang, or have forwarded its copy to a leader that does.
-func (s *Session) renewOnce() (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.ttl/4)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	type result struct {
-		resp *clientv3.LeaseKeepAliveResponse
-		err  error
-	}
-	results := make(chan result, renewalCopies)
-	for sent := 1; ; sent++ {
-		wg.Go(func() {
-			resp, err := s.client.KeepAliveOnce(ctx, s.lease)
-			results <- result{resp, err}
-		})
-		var late <-chan time.Time
-		if sent < renewalCopies {
-			late = time.After(s.ttl / 4 / renewalCopies) // real time: this bounds a network call, not a lease
-		}
-		select {
-		case <-late:
-		case r := <-results:
-			if r.err != nil {
-				return 0, r.err
-			}
-			return time.Duration(r.resp.TTL) * time.Second, nil
-		}
-	}
-}
-
 // Close ends the session at once, waits for its goroutines and revokes the
 // lease within ctx. When the lease could not be revoked it expires by itself;
 // the error says so, and Close may be called again to try again.
@@ -276,6 +243,7 @@ func (s *Session) Close(ctx context.Context) error {
 	s.endLocked(ErrClosed)
 	s.mu.Unlock()
 	s.wg.Wait()
+	s.hangUp()
 
 	s.mu.Lock()
 	revoked := s.revoked
