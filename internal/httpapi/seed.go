@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
@@ -16,7 +17,8 @@ import (
 // Seed is what a node needs to answer nodes and gateways that look for its cluster.
 type Seed struct {
 	Cluster, ClusterID        string
-	JoinSecret, GatewaySecret seed.Secret // may be empty
+	JoinSecret, GatewaySecret seed.Secret                    // may be empty
+	Etcd                      func() *etcdmember.Whereabouts // may be nil
 }
 
 // seedTokenSeconds is the lifetime of a token that is used at once. It allows for the clocks of
@@ -29,6 +31,9 @@ func seedRoutes(mux routes, opts Options) {
 	mux.HandleFunc("GET "+seed.PathStatus, func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(r *http.Request) (any, error) {
 			status := seed.Status{Cluster: opts.Seed.Cluster, ClusterID: opts.Seed.ClusterID}
+			if opts.Seed.Etcd != nil {
+				status.Etcd = opts.Seed.Etcd()
+			}
 			if opts.Enrollment == nil {
 				return status, nil
 			}

@@ -113,6 +113,19 @@ var Status = row(Kind{
 	What: "$NODES can't write its status to etcd, so moves and drains wait", Remedy: "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
 })
 
+// An external etcd whose members were replaced. The second row is for a node that knows only one of them.
+var (
+	EtcdEndpoints = row(Kind{
+		Name: "etcd-endpoints-outdated", Severity: info, Scoped: true,
+		What:   "--etcd-endpoints of $NODES names a member that etcd no longer has",
+		Remedy: "before you replace another member, restart the nodes one at a time with the current members, or with --etcd-follow-members",
+	})
+	EtcdLastEndpoint = row(Kind{
+		Name: EtcdEndpoints.Name, Severity: degraded, Scoped: true,
+		What: "--etcd-endpoints of $NODES names only one member that etcd still has", Remedy: EtcdEndpoints.Remedy,
+	})
+)
+
 // Tiered storage. An object's name holds the id of its topic, not the name.
 var (
 	StoreLost = row(Kind{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
@@ -366,6 +367,7 @@ type Config struct {
 	board           *jobs.Board
 	expectedCluster string // the id of the cluster that the node has found
 	etcdIsCurrent   func() bool
+	etcdWhereabouts func() *etcdmember.Whereabouts
 	etcdState       func() (ready, eligible bool, voters []string)
 }
 
@@ -401,6 +403,9 @@ type Etcd struct {
 	DiscoverySRV string
 	// Dial connects to a member of etcd. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// FollowMembers adds the URLs that etcd's members advertise to the endpoints, and drops those of
+	// removed members (--etcd-follow-members). It does not suit an etcd behind a proxy or NAT.
+	FollowMembers bool
 }
 
 // KafkaListener is a port for Kafka clients.

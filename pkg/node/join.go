@@ -118,6 +118,8 @@ type entry struct {
 	unplaced  []*string // see emptyAddresses
 	etcdGiven bool
 	secures   bool // see Security.Bootstrap
+	seeds     []string
+	askSeeds  func(context.Context) []etcdmember.Whereabouts
 }
 
 // open gets the node its certificate and its etcd, and completes its configuration.
@@ -125,6 +127,7 @@ func (e *entry) open(ctx context.Context) (*join.Session, error) {
 	c := e.cfg
 	s, err := join.Open(ctx, join.Options{
 		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
+		Seeds: strings.Join(e.seeds, ","), AskSeeds: e.askSeeds,
 		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
 		Secret: c.Secret, Logger: c.Logger, Board: c.board, OnEtcdFatal: c.OnDiskFailure, Registerer: c.Registerer,
 		Discover: e.Discover, Bootstrap: e.Bootstrap, Discoverable: e.Discoverable, Via: e.Via,
@@ -210,6 +213,7 @@ func (c *Config) adopt(s *join.Session) {
 	c.EtcdMember = func() string { return s.Record().Member }
 	if s.Record().OwnEtcd {
 		c.Security.EtcdUsesNodeCerts, c.etcdIsCurrent, c.etcdState = true, s.EtcdIsCurrent, s.EtcdState
+		c.etcdWhereabouts = s.EtcdWhereabouts
 		c.Etcd.Members = func() []string { return s.Record().Endpoints }
 	}
 }

@@ -27,6 +27,18 @@ func (e *entry) openFromSeeds(ctx context.Context) (*join.Session, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.seeds, e.askSeeds = client.Seeds, func(ctx context.Context) (all []etcdmember.Whereabouts) {
+		current := *client
+		if current.Keyring != nil {
+			current.Keyring = e.cfg.credentials.Keyring // this one follows renewals
+		}
+		for _, a := range current.Ask(ctx) {
+			if a.Etcd != nil && a.ClusterID == e.cfg.expectedCluster {
+				all = append(all, *a.Etcd)
+			}
+		}
+		return all
+	}
 	for {
 		attempt := *e
 		if err := attempt.consult(ctx, client); err != nil {

@@ -16,10 +16,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -220,4 +222,32 @@ func TestSecretsReplaceCertificatesOfARetiredCA(t *testing.T) {
 		})
 	}
 	away.wantCluster(id)
+}
+
+func TestAllSeedsMoveAtOnce(t *testing.T) {
+	t.Parallel()
+	cfg := node.Config{Security: sharedSecrets(t)}
+	nodes := seededNodes(t, 3, cfg)
+	for _, n := range nodes {
+		n.start()
+	}
+	id := nodes[0].clusterID()
+	for _, n := range nodes {
+		testwait.True(t, "three etcd members", func() bool {
+			r, err := etcdmember.ReadRecord(vfs.OS, n.cfg.DataDir)
+			return err == nil && r != nil && len(r.Endpoints) == 3
+		})
+	}
+	moved := seededNodes(t, 3, cfg)
+	for i, n := range nodes {
+		n.stop()
+		moved[i].cfg.DataDir = n.cfg.DataDir
+	}
+	for _, n := range moved {
+		n.start()
+	}
+	for _, n := range moved {
+		n.wantCluster(id)
+		n.await("GET", "/health.json", "", `"state": "healthy"`)
+	}
 }

@@ -82,7 +82,7 @@ func (n *Node) openServers() error {
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
 		Contact: n.monitor.Contact, MissingCopies: n.integrity.MissingCopies,
 		Seed: httpapi.Seed{
-			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(),
+			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(), Etcd: n.cfg.etcdWhereabouts,
 			JoinSecret: seed.Secret(n.cfg.Security.JoinSecretFile), GatewaySecret: seed.Secret(n.cfg.Security.GatewaySecretFile),
 		},
 		KafkaAddrs: n.kafkaAdvertised(), Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,

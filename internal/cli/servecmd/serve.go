@@ -66,6 +66,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.Rack, "rack", "", "failure domain; replicas are spread over racks first")
 	f.StringSliceVar(&c.Etcd.Endpoints, "etcd-endpoints", []string{"http://127.0.0.1:2379"}, "etcd's client URLs")
 	f.StringVar(&c.Etcd.DiscoverySRV, "etcd-discovery-srv", "", "domain whose SRV records name etcd, instead of endpoints")
+	f.BoolVar(&c.Etcd.FollowMembers, "etcd-follow-members", false, "also use the URLs that etcd's members advertise, as they change; not behind a proxy or NAT")
 	f.StringVar(&c.Etcd.Prefix, "etcd-prefix", "/raftsman", "prefix of all keys in etcd")
 	f.StringVar(&c.Etcd.CACert, "etcd-cacert", "", "CA certificate that verifies etcd, PEM file")
 	f.StringVar(&c.Etcd.Cert, "etcd-cert", "", "client certificate for etcd, PEM file")

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,6 +40,7 @@ type Target struct {
 	Members                               func() []string
 	DiscoverySRV                          string
 	Dial                                  func(ctx context.Context, addr string) (net.Conn, error)
+	FollowMembers                         bool
 }
 
 // Options configure a node's client.
@@ -48,7 +50,7 @@ type Options struct {
 	DialOptions []grpc.DialOption
 	SessionTTL  time.Duration
 	FS          vfs.FS
-	DataDir     string // keeps the endpoints that DNS named last
+	DataDir     string // keeps the endpoints that DNS or etcd named last
 	Registerer  prometheus.Registerer
 	Logger      *slog.Logger
 	Board       *jobs.Board
@@ -58,9 +60,10 @@ type Options struct {
 // Client is a node's client of etcd, which follows changes of etcd's endpoints.
 type Client struct {
 	*clientv3.Client
-	opts   Options
-	policy *policy
-	stale  bool // DNS did not answer at the start
+	opts    Options
+	policy  *policy
+	stale   bool                     // DNS did not answer at the start
+	removed atomic.Pointer[[]string] // endpoints at which etcd has no member any more
 }
 
 // Open makes a node's client. etcd need not answer.
@@ -77,6 +80,12 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 			return nil, fmt.Errorf("etcd: %w", err)
 		}
 		e.DiscoverySRV, c.stale = "", !current
+	} else if e.FollowMembers {
+		kept, err := c.keptEndpoints()
+		if err != nil {
+			opts.Logger.Warn("cannot read etcd's last known members; using only --etcd-endpoints", "err", err)
+		}
+		e.Endpoints = joinEndpoints(e.Endpoints, kept)
 	}
 	if opts.DialOptions != nil {
 		e.Dial, e.CACert, e.Cert, e.Key = nil, "", "", ""
@@ -94,6 +103,8 @@ func (c *Client) FollowEndpoints(ctx context.Context) {
 	defer wg.Wait()
 	if c.opts.Members != nil {
 		wg.Go(func() { c.followMembers(ctx) })
+	} else {
+		wg.Go(func() { c.compareMembers(ctx) })
 	}
 	if c.stale {
 		c.findEtcdLater(ctx)

@@ -46,7 +46,10 @@ func (c *Client) Faults() (faults []Fault) {
 		return nil
 	}
 	for _, e := range p.endpoints {
-		reached := slices.ContainsFunc(p.endpoints, func(o *endpoint) bool { return o.index == e.index && slices.ContainsFunc(o.members, isReady) })
+		if removed := c.removed.Load(); removed != nil && e.index < len(given) && slices.Contains(*removed, given[e.index]) {
+			continue // it has its own finding
+		}
+		reached := p.reachedLocked(e.index)
 		if !reached && e.lookup.lasting() {
 			faults = append(faults, Fault{e.addr.Addr, e.lookup.err, true})
 			continue

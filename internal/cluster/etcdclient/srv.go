@@ -1,6 +1,7 @@
 package etcdclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,8 +19,8 @@ import (
 )
 
 const (
-	// endpointsFile has the endpoints that Etcd.DiscoverySRV named last: a node starts
-	// with them while DNS is away.
+	// endpointsFile has the endpoints that DNS or etcd named last. A node starts with them while
+	// DNS is away, or after all of its configured members were replaced.
 	endpointsFile    = "etcd-endpoints.json"
 	maxEndpointsFile = 1 << 20
 
@@ -28,7 +30,7 @@ const (
 
 // namedEndpoints is endpointsFile.
 type namedEndpoints struct {
-	Domain    string   `json:"domain"`
+	Domain    string   `json:"domain"` // see source
 	Endpoints []string `json:"endpoints"`
 }
 
@@ -93,7 +95,11 @@ func (c *Client) findEtcdLater(ctx context.Context) {
 	}
 }
 
-// keptEndpoints are those of the same domain.
+// source is the setting from which the endpoints were found. Those of another setting are ignored.
+func (c *Client) source() string {
+	return cmp.Or(c.opts.DiscoverySRV, strings.Join(c.opts.Endpoints, ","))
+}
+
 func (c *Client) keptEndpoints() ([]string, error) {
 	buf, err := vfs.ReadSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), maxEndpointsFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -106,7 +112,7 @@ func (c *Client) keptEndpoints() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", endpointsFile, err)
 	}
-	if file.Domain != c.opts.DiscoverySRV {
+	if file.Domain != c.source() {
 		return nil, nil
 	}
 	return file.Endpoints, nil
@@ -118,13 +124,13 @@ func (c *Client) keepEndpoints(kept, found []string) {
 	if slices.Equal(slices.Sorted(slices.Values(kept)), slices.Sorted(slices.Values(found))) {
 		return
 	}
-	buf, err := json.Marshal(namedEndpoints{c.opts.DiscoverySRV, found})
+	buf, err := json.Marshal(namedEndpoints{c.source(), found})
 	if err == nil {
 		save := func() error { return vfs.WriteSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), buf) }
 		err = save()
 		jobs.StateFile.Report(c.opts.Board, endpointsFile, jobs.Failure{Err: err, Retry: save})
 	}
 	if err != nil {
-		c.opts.Logger.Warn("cannot save the etcd endpoints; the node will not start while DNS is down", "err", err)
+		c.opts.Logger.Warn("cannot save the etcd endpoints; the node may not find etcd at its next start", "err", err)
 	}
 }

@@ -58,6 +58,9 @@ type Config struct {
 	// Node is the node's id as long as it is registered with it; 0 when it is not. nil:
 	// always. It must not block.
 	Node func() int32
+	// AskSeeds returns the members of those Seeds that belong to this cluster. It is nil without seeds.
+	AskSeeds func(context.Context) []Whereabouts
+	Seeds    string
 }
 
 // Membership of a node in a cluster: its record, and its etcd member if it has one.
@@ -67,6 +70,7 @@ type Membership struct {
 	dir      *Dir
 	host     string
 	hostName string // see Record.HostName
+	process  string // a random id
 
 	tls        *TLS        // nil: none; set before Run
 	peerTLS    atomic.Bool // see Record.PeerTLS
@@ -92,7 +96,7 @@ func Open(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Membership{cfg: cfg, log: cfg.Logger, dir: dir}
+	m := &Membership{cfg: cfg, log: cfg.Logger, dir: dir, process: uuid.NewString()}
 	if record != nil {
 		if record.Cluster != cfg.Cluster {
 			return nil, errors.Join(fmt.Errorf("data directory %s belongs to the cluster named %q, and --cluster says %q", cfg.DataDir, record.Cluster, cfg.Cluster), dir.Close())
@@ -206,7 +210,10 @@ func (m *Membership) forget() error {
 // Restart starts the member again that the directory has, and does not wait until
 // it is of use: that may take other nodes. It refuses a copy of a data directory
 // whose member runs where it did: two of them would vote twice.
-func (m *Membership) Restart(ctx context.Context) error {
+func (m *Membership) Restart(ctx context.Context) error { return m.restart(ctx, nil) }
+
+// restart also asks some endpoints that the record lacks.
+func (m *Membership) restart(ctx context.Context, witnesses []string) error {
 	r, known := m.Record()
 	if !known {
 		return nil
@@ -220,6 +227,7 @@ func (m *Membership) Restart(ctx context.Context) error {
 	if r.Member == "" {
 		return m.update(func(r *Record) { r.Host = m.host })
 	}
+	r.Endpoints = append(r.Endpoints, witnesses...)
 	others := m.askOthers(ctx, r)
 	former := slices.DeleteFunc(r.Endpoints, func(e string) bool {
 		u, err := url.Parse(e)

@@ -60,9 +60,7 @@ func (m *Membership) Run(ctx context.Context) error {
 		checkCAs = tick.C
 	}
 	for {
-		m.mu.Lock()
-		e := m.etcd
-		m.mu.Unlock()
+		e := m.server()
 		var failed <-chan error
 		var stopped <-chan struct{}
 		if e != nil {
@@ -75,6 +73,11 @@ func (m *Membership) Run(ctx context.Context) error {
 			return fmt.Errorf("etcd: %w", err)
 		case <-stopped:
 			err := m.whyStopped(ctx, cli)
+			if err != nil && ctx.Err() == nil {
+				if _, failed := m.rejoin(ctx, cli); failed != nil || m.server() != e {
+					err = failed
+				}
+			}
 			if ctx.Err() != nil {
 				return nil // the question was cut short, and the member was to stop anyway
 			}
@@ -128,12 +131,13 @@ func (m *Membership) report(err error) {
 }
 
 // upkeep does one thing at a time; busy says that there is more to come soon.
-func (m *Membership) upkeep(ctx context.Context, cli *clientv3.Client) (busy bool, err error) {
-	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
+func (m *Membership) upkeep(whole context.Context, cli *clientv3.Client) (busy bool, err error) {
+	ctx, cancel := dial.WithTimeout(whole, requestTimeout)
 	defer cancel()
 	list, err := m.list(ctx, cli)
 	if err != nil {
-		return false, err
+		busy, failed := m.rejoin(whole, cli)
+		return busy, errors.Join(err, failed)
 	}
 	if err := m.follow(ctx, cli, list.Members); err != nil {
 		return false, err
@@ -188,9 +192,7 @@ func (m *Membership) take(ctx context.Context, cli *clientv3.Client, members []*
 		}
 		return true, m.movePeerToTLS(ctx, cli, mine.ID)
 	case !slices.Equal(mine.PeerURLs, []string{m.peerURLText()}):
-		if _, err := cli.MemberUpdate(ctx, mine.ID, []string{m.peerURLText()}); err != nil {
-			return false, fmt.Errorf("tell etcd this node's new address: %w", err)
-		}
+		return false, m.announce(ctx, cli, mine.ID)
 	case voters(members) >= wanted:
 		return false, m.publishStarts(ctx, cli)
 	}
@@ -234,10 +236,12 @@ func (m *Membership) key(name string) string {
 	return m.cfg.Prefix + "-etcd/" + m.cfg.Cluster + "/" + name
 }
 
-func (m *Membership) running() bool {
+func (m *Membership) running() bool { return m.server() != nil }
+
+func (m *Membership) server() *embed.Etcd {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.etcd != nil
+	return m.etcd
 }
 
 func (m *Membership) peerURLText() string {

@@ -42,6 +42,9 @@ type Options struct {
 	Name string
 	// Seeded says that Host and Name are from Locate, and that Via, if any, has just answered.
 	Seeded bool
+	// Seeds and AskSeeds are described at etcdmember.Config.
+	Seeds    string
+	AskSeeds func(context.Context) []etcdmember.Whereabouts
 
 	Discover, Bootstrap, Discoverable bool
 	Via, Group, Interface             string
@@ -106,6 +109,7 @@ func (s *Session) enter(ctx context.Context) error {
 	if s.member, err = etcdmember.Open(etcdmember.Config{
 		FS: vfs.OS, DataDir: o.DataDir, Cluster: o.Cluster, Prefix: o.Prefix, ClientPort: o.EtcdClientPort, PeerPort: o.EtcdPeerPort,
 		Logger: o.Logger, Board: o.Board, OnFatal: o.OnEtcdFatal, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
+		Seeds: o.Seeds, AskSeeds: o.AskSeeds,
 	}); err != nil {
 		return err
 	}
@@ -182,6 +186,9 @@ func (m maker) Discard() error {
 
 // EtcdState is etcdmember.Membership.State, for a cluster with embedded etcd.
 func (s *Session) EtcdState() (ready, eligible bool, voters []string) { return s.member.State() }
+
+// EtcdWhereabouts is etcdmember.Membership.Whereabouts, for a cluster with embedded etcd.
+func (s *Session) EtcdWhereabouts() *etcdmember.Whereabouts { return s.member.Whereabouts() }
 
 // EtcdIsCurrent is false until the node's etcd member has taken up new CAs.
 func (s *Session) EtcdIsCurrent() bool { return s.member == nil || s.member.TrustsCurrentCAs() }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
@@ -27,9 +28,10 @@ type Status struct {
 	Cluster string `json:"cluster"`
 
 	// Of a node that serves.
-	ClusterID  string `json:"cluster_id,omitempty"`
-	CA         string `json:"ca,omitempty"`
-	Generation int64  `json:"ca_generation,omitempty"`
+	ClusterID  string                  `json:"cluster_id,omitempty"`
+	CA         string                  `json:"ca,omitempty"`
+	Generation int64                   `json:"ca_generation,omitempty"`
+	Etcd       *etcdmember.Whereabouts `json:"etcd,omitempty"` // of its embedded member
 
 	// Of a node that waits for a cluster.
 	Empty   bool   `json:"empty,omitempty"`   // its data directory has never belonged to one
