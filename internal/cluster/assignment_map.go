@@ -7,14 +7,30 @@ type AssignmentMap struct {
 	byPartition *trie[TopicPartition, Assignment]
 	byShard     *trie[int32, *trie[TopicPartition, Assignment]]
 	replicas    *trie[int32, int]  // by node
+	formers     *trie[int32, int]  // by node
 	perTopic    *trie[string, int] // assignments by topic id
 }
 
 // AssignmentMapOf converts a Go map.
 func AssignmentMapOf(assignments map[TopicPartition]Assignment) (m AssignmentMap) {
+	type slot = trieSlot[TopicPartition, Assignment]
+	all, inShard := make([]slot, 0, len(assignments)), map[int32][]slot{}
+	replicas, formers, perTopic := map[int32]int{}, map[int32]int{}, map[string]int{}
 	for tp, a := range assignments {
-		m.Set(tp, a)
+		s := slotOf(tp, a)
+		all, inShard[a.Shard] = append(all, s), append(inShard[a.Shard], s)
+		perTopic[a.TopicID]++
+		for _, r := range a.Replicas {
+			replicas[r.Node]++
+		}
+		for _, r := range a.Former {
+			formers[r.Node]++
+		}
 	}
+	for shard, slots := range inShard {
+		m.byShard = m.byShard.with(slotOf(shard, trieFrom(slots)))
+	}
+	m.byPartition, m.replicas, m.formers, m.perTopic = trieFrom(all), trieOfMap(replicas), trieOfMap(formers), trieOfMap(perTopic)
 	return m
 }
 
@@ -69,5 +85,9 @@ func (m *AssignmentMap) count(a Assignment, sign int) {
 	for _, r := range a.Replicas {
 		n := m.replicas.get(r.Node) + sign
 		m.replicas = m.replicas.withIf(n > 0, r.Node, n)
+	}
+	for _, r := range a.Former {
+		n := m.formers.get(r.Node) + sign
+		m.formers = m.formers.withIf(n > 0, r.Node, n)
 	}
 }

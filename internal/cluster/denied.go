@@ -10,9 +10,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// refused adds to etcd's refusal for lack of rights which keys it was about, and
-// what to do. Other errors stay as they are.
+// refused adds the remedy to etcd's refusal of a request's size, or for lack of rights.
+// Other errors stay as they are.
 func (s *Store) refused(err error, ops ...clientv3.Op) error {
+	if flag := exceededLimit(err); flag != "" {
+		return fmt.Errorf("%w: raise etcd's %s", err, flag)
+	}
 	if !errors.Is(err, rpctypes.ErrPermissionDenied) {
 		return err
 	}

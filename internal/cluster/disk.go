@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -57,33 +54,14 @@ type picture struct {
 func encodePicture(keys Keys, p picture) ([]byte, error) {
 	dv := diskView{
 		Format: diskFormat, Base: keys.base, EtcdClusterID: strconv.FormatUint(p.etcdID, 16), Series: p.series, Deleted: p.deleted,
-		Revision: p.revision, Frozen: p.frozen, Sticky: p.sticky, Seen: p.at.UTC().Truncate(time.Second), Keys: make([]diskKey, 0, len(p.items)),
+		Revision: p.revision, Frozen: p.frozen, Sticky: p.sticky, Seen: p.at.UTC().Truncate(time.Second),
 	}
-	for _, rel := range slices.Sorted(maps.Keys(p.items)) {
-		it := p.items[rel]
-		dk := diskKey{Key: rel, CreateRevision: it.createRevision, ModRevision: it.modRevision, Lease: it.lease, Good: it.good, Gone: it.gone}
-		// RawMessage is compacted when it is written, so only a value that
-		// survives that unchanged is written as JSON.
-		var compact bytes.Buffer
-		if json.Compact(&compact, it.value) == nil && bytes.Equal(compact.Bytes(), it.value) {
-			dk.Value = it.value
-		} else {
-			dk.Bytes = it.value
-		}
-		dv.Keys = append(dv.Keys, dk)
-	}
-	var out bytes.Buffer
-	enc := json.NewEncoder(&out)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(dv); err != nil {
-		return nil, err
-	}
-	return out.Bytes(), nil
+	return encodeView(dv, p.items)
 }
 
 func decodePicture(keys Keys, data []byte) (p picture, err error) {
-	var dv diskView
-	if err := json.Unmarshal(data, &dv); err != nil {
+	dv, err := decodeView(data)
+	if err != nil {
 		return p, err
 	}
 	if dv.Format != diskFormat {

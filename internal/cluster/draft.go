@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"maps"
 	"strings"
 )
@@ -35,6 +36,33 @@ func (d *draft) loadLevel(items map[string]item) {
 	if it, exists := items["level"]; exists {
 		_ = putLevel(d, parsedKey{}, it) // reported when the item is put
 	}
+}
+
+// putAssignments applies most assignments to a draft from reload, much faster than put, and returns the keys
+// of all other items. known are the items of the old view, whose assignments stay unless the caller deletes them.
+func (d *draft) putAssignments(items, known map[string]item) (rest []string) {
+	added, fresh := map[TopicPartition]Assignment{}, d.old.Assignments.Len() == 0
+	for rel, it := range items {
+		k, was := parseKey(rel), known[rel]
+		done := k.kind == kindAssignment && it.good == nil && !it.gone
+		if done && fresh {
+			a, err := decodeAssignment(it)
+			if done = err == nil; done {
+				added[TopicPartition{sharedName(k.tp.Topic), k.tp.Partition}] = a
+			}
+		} else if done {
+			done = was.value != nil && !was.bad && was.modRevision == it.modRevision && bytes.Equal(was.value, it.value)
+		}
+		if done {
+			d.noteServed(k, it.modRevision)
+		} else {
+			rest = append(rest, rel)
+		}
+	}
+	if d.next.Assignments = d.old.Assignments; fresh {
+		d.next.Assignments = AssignmentMapOf(added)
+	}
+	return rest
 }
 
 // writable returns a map of the next view that may be changed, cloning it on first use.

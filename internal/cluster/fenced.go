@@ -9,13 +9,6 @@ import (
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
-// Limits of one transaction: etcd's are 128 conditions or operations and
-// 1.5 MiB.
-const (
-	maxTxnOps   = 120
-	maxTxnBytes = 1 << 20
-)
-
 // Fenced writes as the winner. Every transaction compares the election key's
 // create revision: etcd refuses it once another node may have won.
 type Fenced struct {
@@ -30,6 +23,7 @@ func (s *Store) Fenced(token election.Token) *Fenced { return &Fenced{s, token, 
 
 // batch is one transaction in the making.
 type batch struct {
+	limit   txnSize
 	cmps    []clientv3.Cmp
 	ops     []clientv3.Op
 	bytes   int
@@ -50,7 +44,7 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 	var reserved uint64           // highest replica id that this call has reserved
 	written := map[string]Topic{} // as this call has left them
 	for len(changes) > 0 {
-		b := batch{topics: map[string]*Topic{}, written: written}
+		b := batch{limit: f.s.limits.current(), topics: map[string]*Topic{}, written: written}
 		n := 0
 		for _, c := range changes {
 			if c.NewIDs > 0 && !known {
@@ -65,8 +59,8 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 			}
 			n++
 		}
-		changes = changes[n:]
 		if len(b.ops) == 0 && len(b.topics) == 0 {
+			changes = changes[n:]
 			continue
 		}
 		if err := f.putTopics(&b); err != nil {
@@ -76,10 +70,12 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 			b.maxID = max(b.maxID, reserved)
 		}
 		done, err := f.commit(ctx, b, counter)
-		if err != nil {
+		if n > 1 && f.s.limits.shrink(b.limit, err) {
+			continue
+		} else if err != nil {
 			return rev, err
 		}
-		rev = done
+		rev, changes = done, changes[n:]
 		for name, t := range b.topics {
 			t.ModRevision = done
 			written[name] = *t
@@ -103,7 +99,8 @@ func (f *Fenced) Probe(ctx context.Context) error {
 func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 	// Beside the batch's own, and its topics: meta, the token and the counter; and
 	// this change's key and topic.
-	if more := len(b.topics) + 5 + len(c.Sources); len(b.cmps)+more > maxTxnOps || len(b.ops)+more > maxTxnOps || b.bytes > maxTxnBytes {
+	more := len(b.topics) + 5 + len(c.Sources)
+	if len(b.ops)+len(b.topics) > 0 && (max(len(b.cmps), len(b.ops))+more > b.limit.ops || b.bytes > b.limit.bytes) {
 		return true, nil
 	}
 	if p := c.Placement(); p != nil {

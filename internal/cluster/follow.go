@@ -383,7 +383,8 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	}
 	d := reload(s.keys, s.view.Load(), s.report)
 	d.loadLevel(items)
-	for rel, it := range items {
+	for _, rel := range d.putAssignments(items, s.items) {
+		it := items[rel]
 		d.put(rel, it)
 		_, broken := d.next.Broken[rel]
 		items[rel] = it.after(s.items[rel], broken)

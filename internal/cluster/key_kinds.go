@@ -82,7 +82,7 @@ var keyKinds = []keySpec{
 	{"frozen", nil, restoreNothing, valueField(func(v *View) **Freeze { return &v.Halt }, func(it item) (*Freeze, error) { return decodeFreeze(it.value), nil })},
 	{kindNode, parseID, restoreNothing, mapField(func(v *View, k parsedKey) (*map[int32]Node, int32) { return &v.Nodes, k.id }, loadNode)},
 	{kindCandidate, parseName, restoreNothing, viewField{putCandidate, func(d *draft, k parsedKey) { delete(writable(d, &d.next.Candidates), k.name) }}.then(findWinner)},
-	{"status/", parseID, restoreNothing, mapField(func(v *View, k parsedKey) (*map[int32]NodeStatus, int32) { return &v.Status, k.id }, loadStatus).then(markRepaged)},
+	{"status/", parseID, restoreNothing, statusField()},
 	{"status-pages/", parsePage, restoreNothing, pagesField().then(markRepaged)},
 }
 

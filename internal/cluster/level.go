@@ -29,7 +29,10 @@ func (l *Level) after(was Level) error {
 // they are away, unless force is set.
 func (v *View) Levels(force bool) featurelevel.Report {
 	nodes := map[int32]featurelevel.Node{}
-	for a := range v.Placements() {
+	for node := range v.Assignments.replicas.all() {
+		nodes[node] = featurelevel.Node{Node: node, Away: true}
+	}
+	for _, a := range v.Shards {
 		for _, r := range a.Replicas {
 			nodes[r.Node] = featurelevel.Node{Node: r.Node, Away: true}
 		}

@@ -21,10 +21,6 @@ type edit struct {
 // conditions returns further conditions for a transaction. It is called again if they fail.
 type conditions func(ctx context.Context, edits []*edit) ([]clientv3.Cmp, error)
 
-// maxEdits bounds the keys of one transaction: each has a condition, up to two
-// operations, and a read if it fails.
-const maxEdits = maxTxnOps/2 - 2
-
 // many makes changes that have nothing to do with each other, in as few
 // transactions as etcd allows, and says of each how it ended. Those of one
 // transaction are made together or not at all. It returns the revision of the
@@ -36,8 +32,9 @@ func (s *Store) many(ctx context.Context, edits []edit, also conditions) (rev in
 		left[i] = &edits[i]
 	}
 	for len(left) > 0 {
-		n := min(len(left), maxEdits)
-		done, tried := s.few(ctx, left[:n], also)
+		limit := s.limits.current()
+		n := min(len(left), limit.ops/2-2) // each has a condition, up to two operations, and a read
+		done, tried := s.few(ctx, left[:n], also, limit)
 		rev = max(rev, done)
 		left = left[tried:]
 	}
@@ -46,8 +43,11 @@ func (s *Store) many(ctx context.Context, edits []edit, also conditions) (rev in
 
 // few makes the first of some changes in one transaction, and says how many
 // that were: what would make it too large is left for the next.
-func (s *Store) few(ctx context.Context, edits []*edit, also conditions) (rev int64, tried int) {
+func (s *Store) few(ctx context.Context, edits []*edit, also conditions, limit txnSize) (rev int64, tried int) {
 	fail := func(err error) (int64, int) {
+		if len(edits) > 1 && s.limits.shrink(limit, err) {
+			return 0, 0
+		}
 		for _, e := range edits {
 			if e.err == nil {
 				e.err = err
@@ -95,7 +95,7 @@ func (s *Store) few(ctx context.Context, edits []*edit, also conditions) (rev in
 			for _, op := range more {
 				size += len(op.ValueBytes()) + len(op.KeyBytes())
 			}
-			if size > maxTxnBytes && len(ops) > 0 {
+			if size > limit.bytes && len(ops) > 0 {
 				break
 			}
 			if n++; len(more) > 0 {

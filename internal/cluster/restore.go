@@ -71,10 +71,11 @@ func Restore(ctx context.Context, client *clientv3.Client, keys Keys, p *Restore
 	if err := commit("freeze the cluster", []clientv3.Cmp{unchanged}, []clientv3.Op{clientv3.OpPut(keys.Frozen(), string(marker))}); err != nil {
 		return err
 	}
+	var limits txnLimits
 	for done := 0; done < len(p.Writes); {
-		ops, size := []clientv3.Op{}, 0
+		ops, size, limit := []clientv3.Op{}, 0, limits.current()
 		for _, w := range p.Writes[done:] {
-			if len(ops) == maxTxnOps || len(ops) > 0 && size+len(w.stored()) > maxTxnBytes {
+			if len(ops) == limit.ops || len(ops) > 0 && size+len(w.stored()) > limit.bytes {
 				break
 			}
 			size += len(w.stored()) + len(w.Key) + len(keys.base)
@@ -84,7 +85,10 @@ func Restore(ctx context.Context, client *clientv3.Client, keys Keys, p *Restore
 				ops = append(ops, clientv3.OpPut(keys.base+w.Key, w.stored()))
 			}
 		}
-		if err := commit(fmt.Sprintf("write keys %d to %d of %d", done+1, done+len(ops), len(p.Writes)), []clientv3.Cmp{unchanged, own}, ops); err != nil {
+		err := commit(fmt.Sprintf("write keys %d to %d of %d", done+1, done+len(ops), len(p.Writes)), []clientv3.Cmp{unchanged, own}, ops)
+		if limits.shrink(limit, err) {
+			continue
+		} else if err != nil {
 			return err
 		}
 		done += len(ops)

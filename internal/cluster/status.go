@@ -25,7 +25,7 @@ const (
 	statusPages = 256
 	// pageRun neighbouring partitions share a page.
 	pageRun = 64
-	// copyRate bounds the bytes per second of the copy, and maxCopy its size.
+	// copyRate bounds the bytes per second of the copy, and maxCopy its size without pages.
 	copyRate, maxCopy = 16 << 10, 1 << 20
 )
 
@@ -126,6 +126,9 @@ func joinField[V any](d *draft, node int32, field func(NodeStatus) map[string]ma
 	}
 	for i := range int32(statusPages) {
 		before, now := field(d.old.pages[pageKey{node, 1 + i}]), field(d.next.pages[pageKey{node, 1 + i}])
+		if reflect.ValueOf(before).UnsafePointer() == reflect.ValueOf(now).UnsafePointer() {
+			continue // the page has not changed
+		}
 		for _, page := range [...]map[string]map[int32]V{before, now} {
 			for topic := range page {
 				if !reflect.DeepEqual(before[topic], now[topic]) {
@@ -205,13 +208,17 @@ func (w *StatusWriter) Refresh(ctx context.Context) error {
 }
 
 func (w *StatusWriter) writeCopy(ctx context.Context, st NodeStatus, value []byte, ops ...clientv3.Op) (err error) {
-	if len(value) > maxCopy {
+	limit, hasPages := w.s.limits.current(), w.s.View().Level.Level >= featurelevel.Integrity
+	if hasPages && len(value) > limit.bytes {
 		// Without Assignments, so that nobody takes it for a node that leads nothing.
 		if value, err = Encode(NodeStatus{Node: st.Node, Paged: true}); err != nil {
 			return err
 		}
 	}
-	if err := w.commit(ctx, st.Node, append(ops, w.put(w.s.keys.Status(st.Node), value))); err != nil {
+	err = w.commit(ctx, st.Node, append(ops, w.put(w.s.keys.Status(st.Node), value)))
+	if hasPages && w.s.limits.shrink(limit, err) {
+		return w.writeCopy(ctx, st, value, ops...)
+	} else if err != nil {
 		return err
 	}
 	w.copy, w.nextCopy = nil, w.s.opts.Clock.Now().Add(time.Second+time.Duration(len(value))*time.Second/copyRate)
@@ -219,7 +226,7 @@ func (w *StatusWriter) writeCopy(ctx context.Context, st NodeStatus, value []byt
 }
 
 func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
-	pages := st.pages()
+	pages, limit := st.pages(), w.s.limits.current()
 	var ops []clientv3.Op
 	batch, size := make(map[int32][]byte), 0
 	for i := int32(statusPages); i >= 0; i-- {
@@ -235,13 +242,15 @@ func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
 		} else if exists {
 			ops, batch[i] = append(ops, clientv3.OpDelete(w.s.keys.StatusPage(st.Node, i))), nil
 		}
-		if len(ops) == 0 || i > 0 && len(ops) < maxTxnOps && size < maxTxnBytes/2 {
+		if len(ops) == 0 || i > 0 && len(ops) < limit.ops && size < limit.bytes/2 {
 			continue
 		}
 		for page := range batch {
 			w.written[page] = nil
 		}
-		if err := w.commit(ctx, st.Node, ops); err != nil {
+		if err := w.commit(ctx, st.Node, ops); w.s.limits.shrink(limit, err) {
+			return w.writePages(ctx, st)
+		} else if err != nil {
 			return err
 		}
 		maps.Copy(w.written, batch)

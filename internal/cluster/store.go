@@ -93,6 +93,7 @@ type Store struct {
 	keys      Keys
 	view      atomic.Pointer[View]
 	connected atomic.Bool
+	limits    txnLimits
 	retry     chan struct{} // try etcd again now
 	saveNow   chan struct{} // users, ACLs or quotas have changed
 	saving    sync.Mutex    // serializes Save; taken before mu
@@ -164,9 +165,9 @@ func New(opts Options) (*Store, error) {
 func (s *Store) adopt(p picture) {
 	d := reload(s.keys, &View{}, s.report)
 	d.loadLevel(p.items)
-	for rel, it := range p.items {
+	for _, rel := range d.putAssignments(p.items, nil) {
 		if parseKey(rel).kind != kindCandidate { // who led then says nothing about now
-			p.items[rel] = d.putItem(rel, it)
+			p.items[rel] = d.putItem(rel, p.items[rel])
 		}
 	}
 	d.joinPages()

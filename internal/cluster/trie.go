@@ -108,6 +108,21 @@ func (t *trie[K, V]) replace(key K, s trieSlot[K, V], used int) *trie[K, V] {
 	return next
 }
 
+// trieFrom builds a trie from slots with different keys, which it reorders.
+func trieFrom[K comparable, V any](slots []trieSlot[K, V]) *trie[K, V] {
+	slices.SortFunc(slots, func(a, b trieSlot[K, V]) int { return cmp.Compare(a.hash, b.hash) })
+	return trieOf(slots, 0)
+}
+
+// trieOfMap converts a Go map.
+func trieOfMap[K comparable, V any](m map[K]V) *trie[K, V] {
+	slots := make([]trieSlot[K, V], 0, len(m))
+	for key, value := range m {
+		slots = append(slots, slotOf(key, value))
+	}
+	return trieFrom(slots)
+}
+
 // trieOf builds a trie from sorted slots.
 func trieOf[K comparable, V any](slots []trieSlot[K, V], used int) *trie[K, V] {
 	if len(slots) == 0 {

@@ -1,6 +1,6 @@
 package cluster
 
-import "slices"
+import "encoding/json"
 
 // viewField applies the changes of one kind of key to a draft. If put returns an error, the value
 // is invalid and the view keeps the last valid one.
@@ -112,6 +112,17 @@ func pagesField() viewField {
 	}}
 }
 
+// statusField does not decode the copy of a status that is in pages.
+func statusField() viewField {
+	whole := mapField(func(v *View, k parsedKey) (*map[int32]NodeStatus, int32) { return &v.Status, k.id }, loadStatus).then(markRepaged)
+	return viewField{func(d *draft, k parsedKey, it item) error {
+		if _, paged := d.next.pages[pageKey{k.id, 0}]; paged && json.Valid(it.value) {
+			return nil
+		}
+		return whole.put(d, k, it)
+	}, whole.delete}
+}
+
 func markRepaged(d *draft, k parsedKey) { d.repaged[k.id] = true }
 
 func loadStatus(s *NodeStatus, k parsedKey, _ item) error { return s.check(k.id) }
@@ -121,26 +132,11 @@ func loadNode(n *Node, k parsedKey, it item) error {
 	return n.check(k.id)
 }
 
-// deduplicate lets an assignment share equal strings and replicas with one of its shard. A pass over all partitions, by the
-// controller or the garbage collector, then touches far less memory.
-func (d *draft) deduplicate(tp TopicPartition, a Assignment) (TopicPartition, Assignment) {
-	for at, other := range d.next.Assignments.InShard(a.Shard) {
-		if at.Topic == tp.Topic && other.TopicID == a.TopicID {
-			tp.Topic, a.TopicID = at.Topic, other.TopicID
-		}
-		if slices.Equal(other.Replicas, a.Replicas) {
-			a.Replicas = slices.Clip(other.Replicas)
-		}
-		break
-	}
-	return tp, a
-}
-
 // putAssignment follows the rules of mapField.
 func putAssignment(d *draft, k parsedKey, it item) error {
-	a, err := decode(it.value, (*Assignment).check)
-	if a.ModRevision = it.modRevision; err == nil {
-		d.next.Assignments.Set(d.deduplicate(k.tp, a))
+	a, err := decodeAssignment(it)
+	if k.tp.Topic = sharedName(k.tp.Topic); err == nil {
+		d.next.Assignments.Set(k.tp, a)
 	} else if last, known := d.old.Assignments.Lookup(k.tp); known {
 		d.next.Assignments.Set(k.tp, last)
 	}

@@ -113,11 +113,19 @@ func (v *View) Holders() map[int32]bool {
 			}
 		}
 	}
-	for tp, a := range v.Assignments.All() {
-		add(a.Placement, func() bool { return v.Moving(tp) })
+	for node := range v.Assignments.replicas.all() {
+		nodes[node] = true
 	}
 	for _, g := range v.Shards {
 		add(g.Placement, func() bool { return v.RaftGroupMoving(g.ID) })
+	}
+	for node := range v.Assignments.formers.all() {
+		if !nodes[node] { // only then can a partition add one
+			for tp, a := range v.Assignments.All() {
+				add(a.Placement, func() bool { return v.Moving(tp) })
+			}
+			break
+		}
 	}
 	return nodes
 }

@@ -8,6 +8,7 @@
 package testetcd
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"os"
@@ -48,6 +49,7 @@ type Server struct {
 	etcd               *embed.Etcd // nil while stopped
 	proxy              *proxy      // nil while stopped or cut off
 	frozen             bool
+	maxOps, maxBytes   uint // of a transaction; 0: etcd's default
 }
 
 // Start runs a cluster of one member until the test ends.
@@ -159,6 +161,7 @@ func (s *Server) launch() error {
 	cfg.TickMs = 10
 	cfg.ElectionMs = s.electionMs
 	cfg.UnsafeNoFsync = true
+	cfg.MaxTxnOps, cfg.MaxRequestBytes = cmp.Or(s.maxOps, cfg.MaxTxnOps), cmp.Or(s.maxBytes, cfg.MaxRequestBytes)
 	cfg.BcryptCost = 4 // the lowest: under the race detector, a login at the default cost outlasts a request
 	cfg.GRPCKeepAliveMinTime = 100 * time.Millisecond
 	cfg.ListenClientUrls = []url.URL{s.innerURL}
@@ -285,6 +288,14 @@ func (s *Server) Stop() {
 	}
 	s.etcd.Close()
 	s.etcd = nil
+}
+
+// Limit restarts a member with lower limits for a transaction.
+func (s *Server) Limit(t testing.TB, ops, bytes uint) {
+	t.Helper()
+	s.Stop()
+	s.maxOps, s.maxBytes = ops, bytes
+	s.Restart(t)
 }
 
 // Restart starts a stopped member on its old ports and data. A member of a
