@@ -46,8 +46,9 @@ type followed struct {
 
 // shardChanges says which shards a new view may affect.
 type shardChanges struct {
-	shards map[int32]bool // those whose assignments have changed
-	topics []string       // those that were created, deleted or replaced
+	shards map[int32]bool                 // those with an assignment that was changed or removed
+	added  map[int32][]partition.Identity // new assignments, by shard
+	topics []string                       // those that were created, deleted or replaced
 }
 
 func (c shardChanges) affect(s *shardReplica) bool {
@@ -56,7 +57,7 @@ func (c shardChanges) affect(s *shardReplica) bool {
 
 // advance updates the topics' shared settings to a view, and returns what else has changed since the last call.
 func (r *Manager) advance(v *cluster.View) shardChanges {
-	old, changes := r.followed, shardChanges{shards: make(map[int32]bool)}
+	old, changes := r.followed, shardChanges{shards: make(map[int32]bool), added: make(map[int32][]partition.Identity)}
 	if old.view == nil {
 		old.view = new(cluster.View)
 	}
@@ -78,7 +79,14 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 		}
 	}
 	for tp := range v.Assignments.ChangedSince(old.view.Assignments) {
-		changes.shards[old.view.Assignments.Get(tp).Shard], changes.shards[v.Assignments.Get(tp).Shard] = true, true
+		a := v.Assignments.Get(tp)
+		if was, existed := old.view.Assignments.Lookup(tp); existed {
+			changes.shards[was.Shard], changes.shards[a.Shard] = true, true
+		} else if old.view.Source != cluster.SourceNone && a.Shard != 0 {
+			changes.added[a.Shard] = append(changes.added[a.Shard], identityOf(tp, a))
+		} else {
+			changes.shards[a.Shard] = true
+		}
 	}
 	if v.Differs(old.view, cluster.Layout) {
 		for id := range v.Deleted {

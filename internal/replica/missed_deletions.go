@@ -92,6 +92,9 @@ func (r *Manager) unexplainedTopics(v *cluster.View) map[replicaTopic]deletionRe
 		}
 	}
 	for _, s := range r.openShards() {
+		if s.matchesView.Load() {
+			continue
+		}
 		for _, p := range s.Partitions() {
 			check(s.ID, p.Identity())
 		}

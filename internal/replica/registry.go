@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // Replica is this node's open copy of a raft group.
@@ -110,6 +112,25 @@ func (r *Manager) Partitions() []*LocalPartition {
 	return r.partitionList
 }
 
+// PartitionsWhere yields the partitions of some open replicas, without a visit to those of the others.
+func (r *Manager) PartitionsWhere(wanted func(*replication.Group) bool) iter.Seq[*LocalPartition] {
+	return func(yield func(*LocalPartition) bool) {
+		for _, o := range r.Replicas() {
+			if !wanted(o.Group()) {
+				continue
+			}
+			r.mu.Lock()
+			indexed := o.indexed // indexLocked replaces it
+			r.mu.Unlock()
+			for _, p := range indexed {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // Replicas returns the open replicas. The slice is shared like that of Partitions.
 func (r *Manager) Replicas() []*Replica {
 	r.mu.Lock()
@@ -166,16 +187,21 @@ func (r *Manager) closeReplica(replica uint64) error {
 
 // indexLocked sets which partitions of a replica can be looked up, and reports whether that changed.
 func (r *Manager) indexLocked(o *Replica, partitions []*partition.Partition) bool {
-	if slices.EqualFunc(o.indexed, partitions, func(l *LocalPartition, p *partition.Partition) bool { return l.Partition == p }) {
+	same := 0
+	for same < min(len(o.indexed), len(partitions)) && o.indexed[same].Partition == partitions[same] {
+		same++
+	}
+	if same == len(o.indexed) && same == len(partitions) {
 		return false
 	}
 	// Get runs meanwhile, so a partition that stays is never out of the index.
-	gone := make(map[*partition.Partition]*LocalPartition, len(o.indexed))
-	for _, l := range o.indexed {
+	gone := make(map[*partition.Partition]*LocalPartition, len(o.indexed)-same)
+	for _, l := range o.indexed[same:] {
 		gone[l.Partition] = l
 	}
-	o.indexed, r.partitionList = make([]*LocalPartition, len(partitions)), nil
-	for i, p := range partitions {
+	o.indexed, r.partitionList = slices.Concat(o.indexed[:same], make([]*LocalPartition, len(partitions)-same)), nil
+	for i := same; i < len(partitions); i++ {
+		p := partitions[i]
 		if o.indexed[i] = gone[p]; o.indexed[i] == nil {
 			o.indexed[i] = &LocalPartition{ID: idOf(p.Identity()), Topic: p.Identity().Topic, ReplicaID: o.ID, Partition: p}
 			r.partitions.add(o.indexed[i])

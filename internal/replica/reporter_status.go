@@ -11,7 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// A topic's sizes are measured again after sizeLife for each partition, or after maxSizeLife.
+// A topic's sizes are measured again after sizeLife for each partition that the node leads, or after maxSizeLife.
 const sizeLife, maxSizeLife = 5 * time.Millisecond, 10 * time.Second
 
 // topicStatus is one topic's part of a cluster.NodeStatus. It is immutable, so statuses share its maps.
@@ -47,16 +47,19 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 		delete(known.byName, tp.Topic)
 	}
 	now, current := time.Now(), make(map[string]topicStatus, len(known.byName))
+	life := min(sizeLife*time.Duration(rep.Leaders.Count()), maxSizeLife)
 	for name, topic := range v.Topics.All() {
 		t, version := known.byName[name], rep.Leaders.LedVersion(topic.ID)
 		if version == 0 {
 			continue
 		}
-		if t.version != version || len(t.moving) > 0 || !now.Before(t.expires) {
-			old := t
+		old, changed := t, t.version != version || len(t.moving) > 0
+		if changed {
 			t = rep.topicStatus(v, name, topic.ID)
-			t.leads, t.bytes = keepEqual(old.leads, t.leads), keepEqual(old.bytes, t.bytes)
-			t.version, t.expires = version, now.Add(min(sizeLife*time.Duration(len(t.leads)), maxSizeLife))
+			t.leads, t.version = keepEqual(old.leads, t.leads), version
+		}
+		if changed || !now.Before(t.expires) {
+			t.bytes, t.expires = keepEqual(old.bytes, rep.sizes(topic.ID, t.leads)), now.Add(life)
 		}
 		current[name], newest = t, max(newest, t.newest)
 		putIf(t.leads != nil, &s.Leads, name, t.leads)
@@ -72,9 +75,6 @@ func (rep *Reporter) topicStatus(v *cluster.View, name, topicID string) (t topic
 	for index, l := range rep.Leaders.LedOf(topicID) {
 		put(&t.leads, index, l.Term)
 		p, here := rep.Replicas.Get(peers.PartitionID{TopicID: topicID, Index: index})
-		if here {
-			put(&t.bytes, index, cluster.Round(p.Size()))
-		}
 		a, ok := v.Assignments.Lookup(cluster.TopicPartition{Topic: name, Partition: index})
 		if !ok || a.TopicID != topicID {
 			continue
@@ -89,6 +89,15 @@ func (rep *Reporter) topicStatus(v *cluster.View, name, topicID string) (t topic
 	}
 	slices.Sort(t.moving)
 	return t
+}
+
+func (rep *Reporter) sizes(topicID string, leads map[int32]uint64) (bytes map[int32]int64) {
+	for index := range leads {
+		if p, here := rep.Replicas.Get(peers.PartitionID{TopicID: topicID, Index: index}); here {
+			put(&bytes, index, cluster.Round(p.Size()))
+		}
+	}
+	return bytes
 }
 
 func lagging(p cluster.Placement, l peers.Leader) (nodes []int32) {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -22,7 +23,8 @@ type shardReplica struct {
 	matchesView atomic.Bool
 	// These are from the last followShard, and guarded by Manager.following.
 	partitions []*partition.Partition
-	topics     map[string]bool // of its assignments
+	topics     map[string]bool             // of its assignments
+	wanted     map[partition.Identity]bool // as missing
 }
 
 func (r *Manager) openShards() []*shardReplica {
@@ -60,7 +62,12 @@ func (r *Manager) followShards() {
 	v := r.view()
 	changes, reindexed := r.advance(v), false
 	for _, s := range r.openShards() {
-		if !s.matchesView.Load() || len(s.missing) > 0 || changes.affect(s) || !sameSlice(s.partitions, s.Partitions()) {
+		added := changes.added[s.RaftGroup.Shard()]
+		switch intact := s.matchesView.Load() && !changes.affect(s); {
+		case intact && len(added)+len(s.missing) == 0 && sameSlice(s.partitions, s.Partitions()):
+		case intact && r.growShard(v, s, added):
+			reindexed = r.want(s, s.partitions) || reindexed
+		default:
 			reindexed = r.followShard(v, s) || reindexed
 		}
 	}
@@ -79,7 +86,7 @@ func (r *Manager) followShard(v *cluster.View, s *shardReplica) bool {
 	s.partitions, s.topics = s.Partitions(), make(map[string]bool, len(s.topics))
 	missing := make(map[partition.Identity]bool, len(s.partitions))
 	for tp, a := range v.Assignments.InShard(number) {
-		if p := (partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}); topicExists(v, p) {
+		if p := identityOf(tp, a); topicExists(v, p) {
 			missing[p], s.topics[tp.Topic] = true, true
 		} else {
 			matches = false
@@ -94,12 +101,47 @@ func (r *Manager) followShard(v *cluster.View, s *shardReplica) bool {
 			present = append(present, p)
 		}
 	}
+	s.wanted = make(map[partition.Identity]bool, len(missing)) // missing had room for all
+	maps.Copy(s.wanted, missing)
+	s.matchesView.Store(matches)
+	return r.want(s, present)
+}
+
+// growShard does the work of followShard on a shard that matches the view, without a visit to its earlier
+// partitions. It returns false, and leaves all to followShard, if more has happened than additions.
+func (r *Manager) growShard(v *cluster.View, s *shardReplica, added []partition.Identity) bool {
+	now, known := s.Partitions(), len(s.partitions)
+	if len(now) < known || !slices.Equal(now[:known], s.partitions) {
+		return false
+	}
+	for _, id := range added {
+		if !topicExists(v, id) {
+			return false
+		}
+		s.wanted[id], s.topics[id.Topic] = true, true
+	}
+	for _, p := range now[known:] {
+		if !s.wanted[p.Identity()] {
+			return false
+		}
+		delete(s.wanted, p.Identity())
+		p.ShareSettings(r.sharedSettings(p.Topic()))
+	}
+	s.partitions = now
+	return true
+}
+
+func identityOf(tp cluster.TopicPartition, a cluster.Assignment) partition.Identity {
+	return partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}
+}
+
+// want indexes the partitions that are present, and has the shard add the others. It reports whether the index has changed.
+func (r *Manager) want(s *shardReplica, present []*partition.Partition) bool {
 	var wanted []partition.Addition
-	for p := range missing {
+	for p := range s.wanted {
 		wanted = append(wanted, partition.Addition{Identity: p, SegmentBytes: r.sharedSettings(p.Topic).Get().SegmentBytes})
 	}
-	s.matchesView.Store(matches)
-	reindexed := r.indexShard(s, present, missing)
+	reindexed := r.indexShard(s, present, s.wanted)
 	s.shard.Want(wanted)
 	return reindexed
 }

@@ -150,8 +150,10 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 	n, b := m.n, m.n.broker
 	partitions, offline := 0, 0
 	for name, t := range v.Topics.All() {
+		if partitions += int(t.Partitions); n.leaders.CountLed(t.ID, n.peers.Alive) == t.Partitions {
+			continue
+		}
 		for i := range t.Partitions {
-			partitions++
 			id := peers.PartitionID{TopicID: t.ID, Index: i}
 			if l, ok := n.leaders.Of(id); ok && n.peers.Alive(l.Node) {
 				continue
@@ -177,11 +179,12 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 		moving += len(partitions)
 	}
 	var bytes int64
-	topics := make(map[string]int64)
+	topics, last := make(map[string]int64), ""
 	for _, o := range n.replicas.Partitions() {
-		size := o.Partition.Size()
-		bytes += size
-		topics[n.partitionMetrics.TopicLabel(o.Topic)] += size
+		if size := o.Partition.Size(); size > 0 || o.Topic != last {
+			bytes, last = bytes+size, o.Topic
+			topics[n.partitionMetrics.TopicLabel(o.Topic)] += size
+		}
 	}
 	for topic, size := range topics {
 		if topic != "" {

@@ -75,5 +75,5 @@
 //     they wait.
 //   - Nodes treat a topic's key that an operator has put as invalid until the controller completes it,
 //     so that needs no new format. A name that has assignments never gets a new id.
-//   - A plan covers the whole view, so Run rests ten times as long as it took, up to a second.
+//   - A plan covers the whole view, so Run rests ten times as long as it took, up to a second, or until a topic changes.
 package controller

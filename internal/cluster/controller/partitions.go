@@ -27,14 +27,52 @@ func (w *world) isDeleted(p *partition) bool {
 	return deleted
 }
 
+// assignmentLists keeps each topic's assignments from one plan to the next, because looking all of them up
+// would take most of a plan's time. A nil value keeps nothing.
+type assignmentLists struct {
+	view   cluster.View
+	topics map[string][]cluster.Assignment
+}
+
+func (l *assignmentLists) follow(v *cluster.View) {
+	if l == nil {
+		return
+	}
+	if l.topics == nil {
+		l.topics = map[string][]cluster.Assignment{}
+	} else {
+		for name := range v.Topics.ChangedSince(l.view.Topics) {
+			delete(l.topics, name)
+		}
+		for tp := range v.Assignments.ChangedSince(l.view.Assignments) {
+			delete(l.topics, tp.Topic)
+		}
+	}
+	l.view.Topics, l.view.Assignments = v.Topics, v.Assignments
+}
+
+func (l *assignmentLists) of(v *cluster.View, topic string, partitions int32) []cluster.Assignment {
+	if l != nil && l.topics[topic] != nil {
+		return l.topics[topic]
+	}
+	list := make([]cluster.Assignment, partitions)
+	for i := range partitions {
+		list[i] = v.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: i})
+	}
+	if l != nil {
+		l.topics[topic] = list
+	}
+	return list
+}
+
 // findPartitions lists the partitions. It has to sort them only if there are strays.
 func (w *world) findPartitions() {
 	placed := 0
+	w.facts.lists.follow(w.view)
 	for name, topic := range w.view.Topics.All() {
 		values, all := make([]partition, topic.Partitions), make([]*partition, topic.Partitions)
-		for i := range topic.Partitions {
-			tp := cluster.TopicPartition{Topic: name, Partition: i}
-			values[i] = partition{tp: tp, Assignment: w.view.Assignments.Get(tp)}
+		for i, a := range w.facts.lists.of(w.view, name, topic.Partitions) {
+			values[i] = partition{tp: cluster.TopicPartition{Topic: name, Partition: int32(i)}, Assignment: a}
 			if all[i] = &values[i]; len(all[i].Replicas) > 0 {
 				placed++
 			}

@@ -57,6 +57,8 @@ type Facts struct {
 	Unsettled bool
 	// Young are the shards that have had their placement for less than mergeDelay.
 	Young map[int32]bool
+
+	lists *assignmentLists
 }
 
 func (f Facts) reached() time.Time    { return cmp.Or(f.Reached, f.Now) }
@@ -87,6 +89,11 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	if invariants.Enabled {
 		if err := checkPlan(view, w.changes); err != nil {
 			invariants.Violated("plan for revision %d: %v", view.Revision, err)
+		}
+		for _, p := range w.partitions {
+			if !p.stray && p.ModRevision != view.Assignments.Get(p.tp).ModRevision {
+				invariants.Violated("plan for revision %d has an outdated assignment of %s", view.Revision, p.tp)
+			}
 		}
 	}
 	return w.changes, balanced

@@ -121,8 +121,12 @@ func (w *world) readStatus() {
 		s := w.view.Status[g.leader.id]
 		g.leader.leading += g.weight()
 		g.seen = s.Assignments >= g.ModRevision
-		for _, p := range g.partitions {
-			p.bytes = max(s.Bytes[p.tp.Topic][p.tp.Partition], 0)
+		var sizes map[int32]int64
+		for i, p := range g.partitions {
+			if i == 0 || p.tp.Topic != g.partitions[i-1].tp.Topic {
+				sizes = s.Bytes[p.tp.Topic]
+			}
+			p.bytes = max(sizes[p.tp.Partition], 0)
 			g.bytes += p.bytes
 		}
 	}

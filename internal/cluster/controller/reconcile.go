@@ -64,6 +64,7 @@ type term struct {
 	written map[string]time.Time              // when operations were written
 	created map[cluster.RaftGroupID]time.Time // see Facts.Created
 
+	lists    assignmentLists
 	patience patience
 	settles  time.Duration // until the balancer may run; 0: it may
 	ages     ages
@@ -73,6 +74,8 @@ type term struct {
 func (t *term) run(ctx context.Context) error {
 	wake, cancel := t.store.SubscribeTo(cluster.Layout | cluster.Reports)
 	defer cancel()
+	urgent, cancelUrgent := t.store.SubscribeTo(cluster.TopicSettings) // a new topic counts as such a change
+	defer cancelUrgent()
 	defer jobs.Controller.Note(t.opts.Board, t, nil)
 	defer jobs.Blocked.Note(t.opts.Board, t, nil)
 	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
@@ -98,7 +101,11 @@ func (t *term) run(ctx context.Context) error {
 			}
 			backoff.Reset()
 			wait = t.nap(view, time.Now())
-			_ = pace.Sleep(ctx, min(planShare*time.Since(began), maxRest)) // the loop looks at ctx
+			select {
+			case <-ctx.Done():
+			case <-urgent:
+			case <-time.After(min(planShare*time.Since(began), maxRest)):
+			}
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -130,7 +137,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	t.watchAway(view, now)
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
 	maps.DeleteFunc(t.written, func(id string, _ time.Time) bool { _, exists := view.Ops[id]; return !exists })
-	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created}
+	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created, lists: &t.lists}
 	if t.opts.Time != nil {
 		facts.Reached, facts.ClusterNow = t.opts.Time()
 	}

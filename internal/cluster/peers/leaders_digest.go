@@ -40,6 +40,7 @@ func (l *Leaders) storeLocked(s subject, k Leader) {
 	}
 	l.dropLocked(s)
 	l.known[s] = k
+	l.topics[s.TopicID].led[k.Node]++
 	l.digests[k.Node] += k.hash(s)
 }
 
@@ -48,6 +49,7 @@ func (l *Leaders) dropLocked(s subject) {
 		l.digests[k.Node] -= k.hash(s)
 		delete(l.unconfirmed[k.Node], s)
 		delete(l.known, s)
+		l.topics[s.TopicID].led[k.Node]--
 	}
 }
 
@@ -62,8 +64,10 @@ func (l *Leaders) SendDigest() {
 // encodeDigestLocked returns a message with the digest of what this node leads.
 func (l *Leaders) encodeDigestLocked() []byte {
 	var m digestMessage
-	for s, k := range l.ledLocked() {
-		m.Digest += k.hash(s)
+	for _, led := range []map[subject]Leader{l.partitions, l.shards} {
+		for s, k := range led {
+			m.Digest += k.hash(s)
+		}
 	}
 	msg, err := json.Marshal(m)
 	if err != nil {

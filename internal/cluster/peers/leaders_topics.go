@@ -1,16 +1,21 @@
 package peers
 
-import "github.com/raftsman/raftsman/internal/cluster"
+import (
+	"maps"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
 
 // A topicIndex lets the work on one topic skip the partitions of all others.
 type topicIndex struct {
-	indexes []int32 // of its subjects in Leaders.known, which has all that this node leads
-	version uint64  // Leaders.version at its last change
+	indexes []int32         // of its subjects in Leaders.known, which has all that this node leads
+	version uint64          // Leaders.version at its last change
+	led     map[int32]int32 // how many of them each node leads
 }
 
 func (l *Leaders) topicLocked(id string) *topicIndex {
 	if l.topics[id] == nil {
-		l.topics[id] = &topicIndex{}
+		l.topics[id] = &topicIndex{led: map[int32]int32{}}
 	}
 	return l.topics[id]
 }
@@ -29,6 +34,22 @@ func (l *Leaders) LedVersion(topicID string) uint64 {
 		return t.version
 	}
 	return 0
+}
+
+// CountLed returns how many of a topic's partitions have a known leader that counts.
+func (l *Leaders) CountLed(topicID string, counts func(node int32) bool) (n int32) {
+	var led map[int32]int32
+	l.mu.Lock()
+	if t := l.topics[topicID]; t != nil {
+		led = maps.Clone(t.led)
+	}
+	l.mu.Unlock()
+	for node, partitions := range led {
+		if node != 0 && counts(node) {
+			n += partitions
+		}
+	}
+	return n
 }
 
 // LedOf returns a topic's partitions that this node leads, by index.

@@ -42,13 +42,8 @@ func DeniedMembers(met []cluster.Node, self cluster.Node, denied func(node int32
 func emptiedNodes(v *cluster.View) map[int32]bool {
 	emptied := make(map[int32]bool)
 	for node, w := range v.Wishes {
-		if w.State == cluster.WishDecommissioned {
+		if w.State == cluster.WishDecommissioned && v.Assignments.ReplicasOn(node) == 0 {
 			emptied[node] = true
-		}
-	}
-	for _, a := range v.Assignments.All() {
-		for _, r := range a.Replicas {
-			delete(emptied, r.Node)
 		}
 	}
 	return emptied

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // Each node measures its own condition and sends it to its peers with its diskReport. That
@@ -196,7 +197,7 @@ func (m *Monitor) Blocked() (all []health.Blocked) {
 	for _, topic := range unopened.TooLarge {
 		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedUnopened})
 	}
-	for _, o := range m.Replicas.Partitions() {
+	for o := range m.Replicas.PartitionsWhere(func(g *replication.Group) bool { return g.Status().Leading || g.Stopped() != nil }) {
 		b, g := health.Blocked{Topic: o.Topic, Partition: o.ID.Index}, o.Partition.Group()
 		switch err := g.Stopped(); {
 		case err != nil:

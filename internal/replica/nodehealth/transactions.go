@@ -6,11 +6,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // oldestTransaction returns nil if none is open in the partitions that this node leads.
 func (m *Monitor) oldestTransaction(now time.Time) (oldest *health.OpenTransaction) {
-	for _, o := range m.Replicas.Partitions() {
+	for o := range m.Replicas.PartitionsWhere(func(g *replication.Group) bool { return g.Status().Leading }) {
 		t, ok := o.Partition.OldestOpen()
 		if seconds := max(now.UnixMilli()-t.Since, 0) / 1000; ok && (oldest == nil || seconds > oldest.Seconds) {
 			oldest = &health.OpenTransaction{Topic: o.Topic, Partition: o.ID.Index, Producer: t.ProducerID, Seconds: seconds}
