@@ -39,7 +39,7 @@ type kafkaClient struct {
 }
 
 func newKafkaClient(addrs []string, first int32, secure *tls.Config) (k *kafkaClient, err error) {
-	k = &kafkaClient{addrs: addrs, topic: topic, tls: secure, replicas: int16(len(addrs)), first: first}
+	k = &kafkaClient{addrs: addrs, topic: topic, tls: secure, replicas: int16(min(len(addrs), 3)), first: first}
 	if k.cl, err = k.dial(); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,9 @@ var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p5
 	"read_mib_s", "sequential_mib_s", "parallel_mib_s", "of_sequential", "of_parallel", "write_puts_gib", "write_gets_gib", "read_gets_gib", "uploaded",
 	"copy_mib_s", "measured", "source_us", "mirrormaker_us", "target_us",
 	"servers_us", "client_us", "per_request", "per_entry", "leader_changes",
-	"change_ms", "change_ms.gross", "change_kib",
+	"fifth_s", "fifth_s.first", "topic_ms", "topic_ms.empty", "node_cores.empty", "node_mib.empty", "ready_s", "healthy_s",
+	"add_s", "drain_s", "leases_lost", "etcd_mib", "etcd_puts_s", "etcd_kib_s",
+	"change_ms", "change_ms.empty", "change_ms.gross", "change_kib",
 	"server_cores", "client_cores", "p99_ms.growth", "mib.growth", "goroutines.growth", "failed", "resent"}
 
 // ratioOf are the figures whose ratio to raftsman's is shown.

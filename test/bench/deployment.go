@@ -26,6 +26,9 @@ func deploy(ctx context.Context, cfg *config, s *system, w *workload) (*deployme
 		return nil, err
 	}
 	d := &deployment{ps: &processes{dir: dir}}
+	if w.large {
+		d.ps.moreNodes = scaleNodes - 3
+	}
 	if w.limited {
 		d.ps.limits = &cfg.volume
 	}

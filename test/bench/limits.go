@@ -53,6 +53,15 @@ var limits = []limit{
 	{workload: "read-first:16", figure: "rate", than: kafkaDefault, bound: 0.85},
 	{workload: "create:20000", figure: "change_ms", than: "create:2000", most: true, bound: 2},
 
+	{workload: "scale:100", figure: "fifth_s", than: "raftsman", thanFigure: "fifth_s.first", most: true, bound: 1.3},
+	{workload: "scale:100", figure: "topic_ms", than: "raftsman", thanFigure: "topic_ms.empty", most: true, bound: 2},
+	{workload: "scale:100", figure: "change_ms", than: "raftsman", thanFigure: "change_ms.empty", most: true, bound: 2},
+	{workload: "scale:100", figure: "node_cores", than: "raftsman", thanFigure: "node_cores.empty", most: true, bound: 2.5},
+	{workload: "scale:100", figure: "ready_s", than: released, most: true, bound: 0.5},
+	{workload: "scale:100", figure: "healthy_s", than: released, most: true, bound: 0.5},
+	{workload: "scale:100", figure: "node_mib", than: released, most: true, bound: 0.7},
+	{workload: "scale:100", figure: "leases_lost", most: true, bound: 0, worst: true},
+
 	{workload: "keyed:1000", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:1", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:16", figure: "rate", than: baseSystem, bound: 0.95},

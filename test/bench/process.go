@@ -42,6 +42,11 @@ type processes struct {
 	env   []string    // added to the environment of new processes
 	store *storeProxy // nil without tiered storage
 
+	// These are for raftsman.
+	moreNodes int    // than three
+	etcd      string // its URL
+	addNode   func() error
+
 	limits  *volumeLimits // of each node; nil: none
 	volumes []*volume
 }

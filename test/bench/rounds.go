@@ -20,6 +20,7 @@ type env struct {
 	workload   string
 	partitions int
 	workers    int
+	thousands  int       // of partitions
 	ledgers    []*ledger // by partition
 	used       usage     // in the spans that count
 	committed  uint64    // records in transactions, which the ledgers do not have
@@ -121,6 +122,8 @@ func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *syst
 	e := &env{deployment: d, kept: kept, cfg: cfg, system: s, workload: w.String(), partitions: w.partitions}
 	if w.workers {
 		e.partitions, e.workers = 1, w.partitions
+	} else if w.large {
+		e.partitions, e.thousands = scalePartitions, w.partitions
 	}
 	for range e.partitions {
 		e.ledgers = append(e.ledgers, &ledger{})

@@ -31,10 +31,10 @@ func securedRaftsman(name string, acls int) system {
 	}}
 }
 
-// startNodes starts an etcd and three nodes, with default settings but for flags. With
+// startNodes starts an etcd and the nodes, with default settings but for flags. With
 // acls above zero they are secured.
 func startNodes(ctx context.Context, cfg *config, ps *processes, program string, acls int, flags []string) (*kafkaClient, error) {
-	ports, err := freePorts(2 + 3*3)
+	ports, err := freePorts(2 + 3*(3+ps.moreNodes+1)) // one node may be added
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,8 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 		}
 	}
 	var kafka, web []string
-	for i := range 3 {
+	ps.etcd, ps.addNode = etcd, func() error {
+		i := len(kafka)
 		p := ports[2+3*i:]
 		kafka, web = append(kafka, fmt.Sprintf("127.0.0.1:%d", p[0])), append(web, fmt.Sprintf("127.0.0.1:%d", p[1]))
 		name := fmt.Sprintf("node-%d", i+1)
@@ -63,10 +64,16 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 			args = append(args, "--tls-cert", certs.nodeFiles[i], "--tls-key", certs.nodeFiles[i], "--tls-ca", certs.caFile, "--super-users", adminPrincipal)
 		}
 		if err := ps.spawn("node", name, args...); err != nil {
-			return nil, err
+			return err
 		}
 		if certs == nil {
 			ps.all[len(ps.all)-1].metrics = "http://" + web[i] + "/metrics"
+		}
+		return nil
+	}
+	for range 3 + ps.moreNodes {
+		if err := ps.addNode(); err != nil {
+			return nil, err
 		}
 	}
 	for _, addr := range web {

@@ -24,6 +24,7 @@ type workload struct {
 	franzGo    bool // needs that client's producer
 	ownDisk    bool // env.disk
 	limited    bool // each node has the limits of a volume
+	large      bool // has scaleNodes nodes, and its number counts thousands of partitions
 	fresh      bool // needs processes of its own: it kills them, or leaves more than its topic
 }
 
@@ -70,6 +71,7 @@ var workloads = []workload{
 	{name: "alter", partitions: 2000, run: alter, fresh: true, onDisk: true, help: "the nodes' CPU time and disk writes for changing a setting of the topic"},
 	{name: "alter-many", partitions: 2, run: alterAmongMany, fresh: true, onDisk: true, help: "the same beside N thousand topics of one partition"},
 	{name: "create", partitions: 2000, run: createAndDelete, fresh: true, onDisk: true, help: "the same for creating or deleting a topic of one partition"},
+	{name: "scale", partitions: 100, run: scale, large: true, fresh: true, onDisk: true, once: true, help: "twelve nodes, empty and with N thousand partitions; for raftsman, base and released"},
 	{name: "soak", partitions: 16, run: soak, onDisk: true, once: true, help: "pipelined for -soak, with memory and goroutines watched"},
 }
 
@@ -98,6 +100,9 @@ func (c *choice) String() string { return fmt.Sprintf("%s:%d", c.name, c.partiti
 func (w *workload) suits(s *system) bool {
 	if w.mirrors {
 		return s.name == "raftsman" || s.name == mirrorMaker
+	}
+	if w.large {
+		return s.name == "raftsman" || s.program != nil
 	}
 	if w.limited && (s.jvm() || s.inMemory) { // cgroup v1 does not limit Kafka's writes through the page cache
 		return false
