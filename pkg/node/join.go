@@ -127,7 +127,7 @@ func (e *entry) open(ctx context.Context) (*join.Session, error) {
 	c := e.cfg
 	s, err := join.Open(ctx, join.Options{
 		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
-		Seeds: strings.Join(e.seeds, ","), AskSeeds: e.askSeeds,
+		Seeds: strings.Join(slices.Sorted(slices.Values(e.seeds)), ","), AskSeeds: e.askSeeds,
 		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
 		Secret: c.Secret, Logger: c.Logger, Board: c.board, OnEtcdFatal: c.OnDiskFailure, Registerer: c.Registerer,
 		Discover: e.Discover, Bootstrap: e.Bootstrap, Discoverable: e.Discoverable, Via: e.Via,

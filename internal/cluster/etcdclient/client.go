@@ -64,6 +64,7 @@ type Client struct {
 	policy  *policy
 	stale   bool                     // DNS did not answer at the start
 	removed atomic.Pointer[[]string] // endpoints at which etcd has no member any more
+	listed  []string                 // URLs that etcd has named as members; belongs to compareMembers
 }
 
 // Open makes a node's client. etcd need not answer.
@@ -85,7 +86,10 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 		if err != nil {
 			opts.Logger.Warn("cannot read etcd's last known members; using only --etcd-endpoints", "err", err)
 		}
-		e.Endpoints = joinEndpoints(e.Endpoints, kept)
+		given := e.Endpoints
+		if e.Endpoints = joinEndpoints(given, kept); len(kept) > 0 { // each that only one side has was a member once
+			c.listed = slices.DeleteFunc(slices.Clone(e.Endpoints), func(url string) bool { return hasEndpoint(given, url) && hasEndpoint(kept, url) })
+		}
 	}
 	if opts.DialOptions != nil {
 		e.Dial, e.CACert, e.Cert, e.Key = nil, "", "", ""

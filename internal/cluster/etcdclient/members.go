@@ -14,20 +14,20 @@ import (
 
 const listEvery, listTimeout = 5 * time.Second, 3 * time.Second
 
-// compareMembers keeps comparing the endpoints with the members of an external etcd. Without
-// FollowMembers it asks etcd only while an endpoint is down.
+// compareMembers keeps comparing the endpoints with the members of an external etcd. Without FollowMembers
+// it asks etcd once, and then only while an endpoint is down. An endpoint counts as removed only if etcd
+// has listed it before: behind a proxy or NAT, or by another name, it never does.
 func (c *Client) compareMembers(ctx context.Context) {
-	for pace.Sleep(ctx, listEvery) == nil {
-		endpoints, reached := c.Endpoints(), c.reached()
+	for pause, asked := time.Duration(0), false; pace.Sleep(ctx, pause) == nil; pause = listEvery {
+		endpoints := c.Endpoints()
 		var members, removed []string
-		if c.opts.FollowMembers || len(reached) < len(endpoints) {
+		if c.opts.FollowMembers || !asked || len(c.reached()) < len(endpoints) {
 			if members = c.listMembers(ctx); len(members) == 0 {
 				continue // what is known stays
 			}
-			// Behind a proxy or NAT, or with other names, no endpoint is among the members.
-			if listed := func(e string) bool { return hasEndpoint(members, e) }; c.opts.FollowMembers || slices.ContainsFunc(reached, listed) {
-				removed = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return listed(e) || slices.Contains(reached, e) })
-			}
+			asked, c.listed = true, joinEndpoints(c.listed, members)
+			stay := joinEndpoints(members, c.reached())
+			removed = slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return hasEndpoint(stay, e) || !hasEndpoint(c.listed, e) })
 		}
 		if c.opts.FollowMembers {
 			c.adopt(slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(removed, e) }), members)

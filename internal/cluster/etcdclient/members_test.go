@@ -58,6 +58,7 @@ func TestFollowsMembersAcrossARestart(t *testing.T) {
 
 	restarted := following(t, disk, target)
 	testwait.For(t, "a write", func() error { return put(t, restarted, "key") })
+	testwait.True(t, "the remaining members again", func() bool { return len(restarted.Endpoints()) == 2 })
 
 	target.Endpoints = []string{"http://127.0.0.1:1"} // as for another etcd
 	expect.That(following(t, disk, target).Endpoints()).Is(t, target.Endpoints)
@@ -67,7 +68,11 @@ func TestReportsRemovedEndpoints(t *testing.T) {
 	servers := testetcd.StartCluster(t, 3)
 	gone := servers[0].Endpoint()
 	all, two := following(t, vfs.NewMem(), targetOf(servers)), following(t, vfs.NewMem(), targetOf(servers[:2]))
-	translated := following(t, vfs.NewMem(), Target{Endpoints: []string{gone, servers[1].Inner()}})
+	translated := following(t, vfs.NewMem(), Target{Endpoints: []string{servers[0].Inner(), servers[1].Endpoint()}})
+	follower := following(t, vfs.NewMem(), Target{Endpoints: []string{servers[0].Inner()}, FollowMembers: true})
+	testwait.True(t, "the first comparisons", func() bool {
+		return all.removed.Load() != nil && two.removed.Load() != nil && len(follower.Endpoints()) == 4
+	})
 	removeMember(t, servers[0], servers[1])
 	for c, want := range map[*Client]*jobs.Kind{all: jobs.EtcdEndpoints, two: jobs.EtcdLastEndpoint} {
 		testwait.True(t, want.What, func() bool {
@@ -78,4 +83,6 @@ func TestReportsRemovedEndpoints(t *testing.T) {
 	}
 	testwait.True(t, "a comparison", func() bool { return translated.removed.Load() != nil && len(translated.Faults()) == 1 })
 	expect.That(len(translated.opts.Board.Problems())).Is(t, 0)
+	testwait.True(t, "the removed member to go", func() bool { return !slices.Contains(follower.Endpoints(), gone) })
+	expect.That(follower.Endpoints()[0]).Is(t, servers[0].Inner())
 }

@@ -77,6 +77,7 @@ type Membership struct {
 	portsTaken atomic.Bool // at the last attempt to become a member
 	lags       atomic.Bool // see watchLag
 	published  uint64      // Record.Starts as it is in etcd; belongs to Run
+	distrusted time.Time   // when rejoin last warned; belongs to Run
 
 	mu         sync.Mutex
 	record     Record

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 // A member announces a new address through etcd's log, which needs a quorum. So while a node cannot
@@ -23,6 +26,9 @@ import (
 // nowhere replaces the address of a member whose place another has taken. That one would respond as to
 // a removed member, and so stop the sender.
 const nowhere = "http://127.0.0.1:0"
+
+// claimTTL is how many seconds a member has to announce its address before a copy of it may try.
+const claimTTL = 30
 
 // Whereabouts says where a node's member runs.
 type Whereabouts struct {
@@ -74,18 +80,29 @@ func (m *Membership) rejoin(ctx context.Context, cli *clientv3.Client) (changed 
 	seeds := m.cfg.AskSeeds(ctx)
 	own := m.Whereabouts()
 	found := trusted(own, seeds)
+	if own != nil && !own.HasLeader && len(found) < len(seeds) && time.Since(m.distrusted) > tellAfter {
+		m.distrusted = time.Now()
+		m.log.Warn("etcd has no leader, and the addresses of some seeds are not used", "seeds", seeds,
+			"do", "if addresses have changed, give all nodes the same --seeds with the nodes that run etcd, and stop any copy of a node")
+	}
 	r, _ := m.Record()
-	var endpoints []string
-	testifies := false
+	var endpoints, witnesses []string
 	for _, w := range found {
 		if !slices.Contains(r.Endpoints, w.ClientURL) && !(m.isHere(w.ClientURL) && slices.ContainsFunc(r.Endpoints, m.isHere)) {
-			endpoints, testifies = append(endpoints, w.ClientURL), testifies || w.HasLeader
+			if endpoints = append(endpoints, w.ClientURL); w.HasLeader {
+				witnesses = append(witnesses, w.ClientURL)
+			}
 		}
 	}
 	if own != nil {
 		seeds = append(seeds, *own)
-		e := m.server()
-		if changed = testifies && !own.HasLeader || hasStopped(e) && len(displaced(e, seeds)) > 0; changed {
+		e, joins := m.server(), len(witnesses) > 0 && !own.HasLeader
+		if joins {
+			if err := m.claim(ctx, witnesses, own); err != nil {
+				return false, err
+			}
+		}
+		if changed = joins || hasStopped(e) && len(displaced(e, seeds)) > 0; changed {
 			m.stop()
 			if err := m.restart(ctx, endpoints); err != nil {
 				return false, fmt.Errorf("%w: %w", errNotRestarted, err)
@@ -99,6 +116,33 @@ func (m *Membership) rejoin(ctx context.Context, cli *clientv3.Client) (changed 
 	m.log.Info("the seeds have etcd members at new addresses", "endpoints", endpoints)
 	cli.SetEndpoints(append(r.Endpoints, endpoints...)...)
 	return true, m.update(func(r *Record) { r.Endpoints = append(r.Endpoints, endpoints...) })
+}
+
+// claim keeps a member and its copy from joining at the same time, when neither would find the other.
+func (m *Membership) claim(ctx context.Context, witnesses []string, own *Whereabouts) error {
+	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	cli, err := m.clientOf(witnesses)
+	if err != nil {
+		return err
+	}
+	defer cli.Close()
+	lease, err := cli.Grant(ctx, claimTTL)
+	if err != nil {
+		return fmt.Errorf("claim this node's etcd member: %w", err)
+	}
+	key := m.key("moving/" + own.Member)
+	resp, err := cli.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
+		Then(clientv3.OpPut(key, own.PeerURL, clientv3.WithLease(lease.ID))).Else(clientv3.OpGet(key)).Commit()
+	if err != nil {
+		return fmt.Errorf("claim this node's etcd member: %w", err)
+	}
+	if !resp.Succeeded {
+		if at := string(resp.Responses[0].GetResponseRange().Kvs[0].Value); at != own.PeerURL {
+			return fmt.Errorf("this node's etcd member has just joined from %s: stop the node that is a copy", at)
+		}
+	}
+	return nil
 }
 
 // displaced returns the other members at whose known address a different one runs.

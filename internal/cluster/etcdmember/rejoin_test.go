@@ -126,3 +126,17 @@ func TestCopyFindsItsMovedOriginalThroughTheSeeds(t *testing.T) {
 		t.Errorf("the copy uses %v", r.Endpoints)
 	}
 }
+
+func TestOnlyOneCopyOfAMemberMayJoinAtATime(t *testing.T) {
+	t.Parallel()
+	o := first(t)
+	claim := func(url string) error {
+		return o.claim(t.Context(), []string{o.clientURLText()}, &Whereabouts{Member: "a", PeerURL: url})
+	}
+	for range 2 {
+		testwait.For(t, "a claim", func() error { return claim("http://one:2380") })
+	}
+	if err := claim("http://two:2380"); err == nil || !strings.Contains(err.Error(), "from http://one:2380") {
+		t.Errorf("got %v", err)
+	}
+}

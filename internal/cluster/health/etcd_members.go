@@ -30,7 +30,7 @@ func etcdFaults(in *Input) (found []Finding) {
 			found = append(found, Finding{
 				Kind: "etcd-member-down", Severity: Info,
 				What: fmt.Sprintf("%s cannot connect to the etcd member at %s, and other members serve instead: %s", by, member, f.Why),
-				Do:   "start that member or check the route to it before you stop another: etcdctl endpoint health --cluster",
+				Do:   "start that member or check the route to it before you stop another: etcdctl endpoint health --cluster; if it was replaced, update --etcd-endpoints",
 			})
 			continue
 		}
