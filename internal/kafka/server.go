@@ -73,7 +73,7 @@ type Options struct {
 	LacksStore func(node int32) bool
 	// Aside reports in the same way whether a node sends its clients away.
 	Aside func(node int32) bool
-	// Outdated reports in the same way whether this node has missed metadata, and so may not know a topic.
+	// Outdated reports in the same way whether this node may have missed metadata, and so may not know a topic.
 	Outdated func() bool
 	// Contact is the node's contact with its peers. It must not block, and may be nil.
 	Contact func() health.Contact

@@ -16,8 +16,8 @@ type bulkDial struct {
 	err  error
 }
 
-// dialFailures are the failed attempts in a row to open the Bulk connection while the peer is up. The
-// other connections may be much older than a fault that stops only new ones.
+// dialFailures are the failed attempts in a row to open a connection of one class while the peer is up. The
+// Control connection may be much older than a fault that stops only new ones.
 type dialFailures struct {
 	err         error
 	first, last time.Time
@@ -64,14 +64,14 @@ func (p *peer) bulkConn(ctx context.Context) (*conn, error) {
 	}
 }
 
-// TryDials opens the Bulk connections that are closed, so that Links soon tells whether new connections work.
-func (n *Net) TryDials() {
-	for _, p := range n.allPeers() {
+// TryDial opens the Bulk connection to a peer if that is closed, so that Links soon tells whether new connections work.
+func (n *Net) TryDial(node int32) {
+	if p, ok := n.knownPeer(node); ok {
 		p.mu.Lock()
+		defer p.mu.Unlock()
 		if p.up && p.bulk == nil {
 			p.dialBulkLocked()
 		}
-		p.mu.Unlock()
 	}
 }
 
@@ -91,9 +91,6 @@ func (p *peer) runBulk(d *bulkDial) {
 		err = fmt.Errorf("%w: %d", ErrNodeDown, p.node)
 		defer c.fail(err)
 		c = nil
-	}
-	if p.up {
-		p.undialled.note(err, time.Now())
 	}
 	d.c, d.err = c, err
 	p.dialing, p.bulk = nil, c

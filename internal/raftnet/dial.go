@@ -82,6 +82,10 @@ func (p *peer) kick() {
 // dial opens a connection and shakes hands.
 func (p *peer) dial(class Class, slot byte) (*conn, error) {
 	c, err := p.tryDial(class, slot)
+	if p.mu.Lock(); p.up && class != Control {
+		p.undialled[class].note(err, time.Now())
+	}
+	p.mu.Unlock()
 	p.portClosed.Store(errors.Is(err, syscall.ECONNREFUSED))
 	if p.portClosed.Load() && !p.unclosed.Load() {
 		p.stopped.Store(true)

@@ -63,7 +63,8 @@ type Link struct {
 func (n *Net) Links() (links []Link) {
 	for _, p := range n.allPeers() {
 		p.mu.Lock()
-		up, rtt, dialErr := p.up, p.rtt, p.undialled.lasting(probePatience*n.opts.PingTimeout)
+		patience := probePatience * n.opts.PingTimeout
+		up, rtt, dialErr := p.up, p.rtt, cmp.Or(p.undialled[Data].lasting(patience), p.undialled[Bulk].lasting(patience))
 		p.mu.Unlock()
 		if up {
 			impaired := slices.ContainsFunc(p.slots, func(s *slot) bool { return s.impaired.Load() })

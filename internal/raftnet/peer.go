@@ -45,8 +45,8 @@ type peer struct {
 	refusal   string        // logged last
 	life      uint64        // of the peer's process when it was last met; 0 before
 	restarted time.Time
-	reborn    bool // it is another process than when the peer was last up
-	undialled dialFailures
+	reborn    bool                   // it is another process than when the peer was last up
+	undialled [Bulk + 1]dialFailures // by class
 }
 
 // slot is one connection that is kept dialled.
@@ -193,7 +193,7 @@ func (p *peer) down(reason string) {
 func (p *peer) downLocked(reason string) []*conn {
 	if p.up {
 		p.n.lost.Store(int64(max(time.Since(epoch), 1)))
-		p.up, p.undialled = false, dialFailures{}
+		p.up, p.undialled = false, [Bulk + 1]dialFailures{}
 		p.m.up.Set(0)
 		p.n.events.publish(PeerEvent{Node: p.node, Reason: reason})
 	}
@@ -238,7 +238,7 @@ func (p *peer) tick(now time.Time, late bool) {
 	if p.bulk != nil && p.bulk.idleSince().Before(now.Add(-bulkIdle)) {
 		idle, p.bulk = p.bulk, nil
 	}
-	if p.undialled.err != nil && now.Sub(p.undialled.last) > o.PingTimeout {
+	if f := p.undialled[Bulk]; f.err != nil && now.Sub(f.last) > o.PingTimeout {
 		p.dialBulkLocked() // so that the end of the fault shows
 	}
 	conns := make([]*conn, 0, 1+len(p.slots))

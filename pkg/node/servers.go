@@ -52,7 +52,7 @@ func (n *Node) openServers() error {
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas, Shares: n.broker.Shares(n.delivery, n.shareSettings),
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
-		Contact: n.monitor.Contact, LacksStore: n.monitor.LacksStore, Aside: n.monitor.Aside, Outdated: n.monitor.Outdated,
+		Contact: n.monitor.Contact, LacksStore: n.monitor.LacksStore, Aside: n.monitor.Aside, Outdated: n.monitor.MayBeOutdated,
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),

@@ -21,4 +21,9 @@ func TestDialsFailOnlyHere(t *testing.T) {
 	f(true, nil, two, three)
 	f(true, []int32{1}, two, three)     // it takes no connections either
 	f(false, []int32{1, 3}, two, three) // all have the fault
+
+	open := []raftnet.Link{{Node: 2}, {Node: 3}}
+	f(false, []int32{1}, open...)
+	complains := health.Condition{Impaired: []int32{1}}
+	expect.That(ownDialsFail(1, open, map[int32]health.Condition{2: complains, 3: complains}) != nil).Is(t, true)
 }

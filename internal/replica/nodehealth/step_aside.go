@@ -19,6 +19,13 @@ func (m *Monitor) Aside(node int32) bool {
 	return c.Aside
 }
 
+// MayBeOutdated is Outdated, and also true while only the peers reach etcd. A change that this node
+// misses then counts at once, and not only after it has been missing for some seconds.
+func (m *Monitor) MayBeOutdated() bool {
+	hasEtcd := func(c health.Condition) bool { return c.Controller != 0 }
+	return m.Outdated() || !m.Store.Connected() && slices.ContainsFunc(m.servingPeers(time.Now()), hasEtcd)
+}
+
 // Outdated reports whether this node lacks metadata that a serving peer has.
 func (m *Monitor) Outdated() bool {
 	c, _ := m.conditionOf(m.Self)
