@@ -296,6 +296,20 @@ func TestAcksZero(t *testing.T) {
 	c.closed()
 }
 
+func TestAsideAnswersOnlyForCoordinators(t *testing.T) {
+	r := newRig(t, nil)
+	r.srv.SetAside(true)
+	c := r.dial()
+	ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 3)
+	ask[*kmsg.HeartbeatResponse](c, kmsg.NewPtrHeartbeatRequest(), 4)
+	ask[*kmsg.EndTxnResponse](c, kmsg.NewPtrEndTxnRequest(), 3)
+	c.send(kmsg.NewPtrMetadataRequest(), 9)
+	c.closed()
+
+	r.srv.SetAside(false)
+	ask[*kmsg.MetadataResponse](r.dial(), kmsg.NewPtrMetadataRequest(), 9)
+}
+
 // A connection that ends before its first answer, that to ApiVersions aside, is
 // reset: clients take an orderly end there for wrong security settings.
 func TestClosedBeforeTheFirstAnswer(t *testing.T) {

@@ -221,6 +221,8 @@ type Server struct {
 	ctx    context.Context // of connections; ends when Close gives up waiting
 	cancel context.CancelFunc
 
+	steppedAside atomic.Bool // see SetAside
+
 	mu        sync.Mutex
 	conns     map[*conn]struct{}
 	serving   bool

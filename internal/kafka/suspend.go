@@ -3,6 +3,8 @@ package kafka
 import (
 	"errors"
 	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var errSuspended = errors.New("the node can't serve now")
@@ -20,6 +22,24 @@ func (s *Server) Suspend() {
 	for _, c := range s.open() {
 		c.abort(errSuspended)
 	}
+}
+
+// SetAside says whether the node has stepped aside and leads nothing. Meanwhile a request that
+// servedAside does not list ends its connection, and the client turns to another node.
+func (s *Server) SetAside(aside bool) { s.steppedAside.Store(aside) }
+
+// servedAside reports whether req is part of a login, or meant for a coordinator. Those need the answer
+// NOT_COORDINATOR: franz-go keeps its coordinator for as long as that accepts connections.
+func servedAside(a *api, req kmsg.Request) bool {
+	switch req := req.(type) {
+	case *kmsg.ApiVersionsRequest, *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest,
+		*kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.TxnOffsetCommitRequest,
+		*kmsg.EndTxnRequest, *kmsg.DescribeTransactionsRequest:
+		return true
+	case *kmsg.InitProducerIDRequest:
+		return req.TransactionalID != nil
+	}
+	return a.grouped
 }
 
 // reset makes the coming Close of a connection a reset instead of an orderly end.

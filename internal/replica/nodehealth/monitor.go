@@ -72,6 +72,7 @@ type kafkaServer interface {
 	Divert(elsewhere func(topic string, index int32) bool)
 	Suspend()
 	Resume()
+	SetAside(aside bool)
 }
 
 // Monitor measures a node's disk, links and replicas, and exchanges the results with its peers.

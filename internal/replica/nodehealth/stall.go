@@ -44,13 +44,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 				m.Changes.Notify()
 				server.Resume()
 			}
-			if useless := m.Aside(m.Self) && m.Leaders.Count() == 0; useless != suspended {
-				if suspended = useless; useless {
-					server.Suspend()
-				} else {
-					server.Resume()
-				}
-			}
+			server.SetAside(m.Aside(m.Self) && m.Leaders.Count() == 0)
 			continue
 		}
 		look.Reset(diskCheck)
