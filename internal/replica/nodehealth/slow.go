@@ -85,16 +85,17 @@ func (j *slowJudge) look(now time.Time, own diskReport, peers []diskReport, node
 			medians = append(medians, p.Median)
 		}
 	}
-	if !own.says() || len(medians) == 0 {
-		j.since = time.Time{}
-		return false, 0
+	if len(medians) > 0 {
+		// The upper median: with as many slow peers as quick ones it is a slow one's.
+		slices.Sort(medians)
+		others = time.Duration(medians[len(medians)/2])
 	}
-	// The upper median: with as many slow peers as quick ones it is a slow one's.
-	slices.Sort(medians)
-	others = time.Duration(medians[len(medians)/2])
 	took := time.Duration(own.Median)
-	speaks, patience := took > slowFactor*others && took > slowLeast && 2*slow < nodes, slowEnter
-	if j.slow {
+	speaks, patience := own.says() && others > 0 && took > slowFactor*others && took > slowLeast && 2*slow < nodes, slowEnter
+	if j.slow { // a few quick writes count, or a lightly loaded node would never recover
+		if took == 0 {
+			return false, others
+		}
 		speaks, patience = took < max(wellFactor*others, wellMost), j.recovery
 	}
 	switch {

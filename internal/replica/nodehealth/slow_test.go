@@ -82,4 +82,14 @@ func TestSlowDiskHysteresis(t *testing.T) {
 	if n := until(report(2), quick, 100); n != 31 {
 		t.Errorf("well after %d looks, want 31", n)
 	}
+
+	// Under a light load, with pauses, the few writes that there are decide.
+	until(report(60), quick, 100)
+	few := report(1)
+	few.Commits = 2
+	until(few, nil, 10)
+	until(diskReport{}, nil, 10)
+	if n := until(few, nil, 100); n != 11 {
+		t.Errorf("under a light load, well after %d more looks, want 11", n)
+	}
 }
