@@ -60,7 +60,7 @@ func (o *operator) impair(ctx context.Context, imp torture.Impairment) error {
 	if now := o.leases(ctx, well); err == nil && !maps.Equal(now, leases) {
 		err = violates(leasesStay, fmt.Errorf("the leases of the well nodes have changed from %x to %x", leases, now))
 	}
-	if err == nil && served && !imp.Unnoticed {
+	if err == nil && served {
 		err = o.stopIfApproved(ctx, y.victim)
 	}
 	if err = errors.Join(err, end()); err == nil {
@@ -99,11 +99,14 @@ func (y *yardstick) endure(ctx context.Context, imp torture.Impairment, well []t
 		}
 		served = false
 	}
+	if imp.Unnoticed {
+		return false, nil
+	}
 	reports.awaitPatience(ctx)
 	if gone && imp.CopyGone(y.victim) {
 		err = reports.findCalm(fmt.Errorf("%s has lost a copy", y.victim))
 	}
-	if err == nil && imp.Scope == torture.OneNode && !imp.Unnoticed {
+	if err == nil && imp.Scope == torture.OneNode {
 		err = violates(noFalseCalm, await(ctx, patience, func(ctx context.Context) error { return y.findUnnamedCost(ctx, well[0]) }))
 	}
 	return served, cmp.Or(err, reports.findBlame())
