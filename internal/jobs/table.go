@@ -178,7 +178,7 @@ var (
 
 	StoreMinority = row(Kind{
 		Name: StoreApart.Name, Severity: degraded, Grace: usual, Expiry: 5 * time.Minute, Scoped: true,
-		What: "most nodes miss the uploads of $NODES, so others lead its tiered partitions where they can$LIST", Remedy: StoreApart.Remedy,
+		What: "most nodes miss the uploads of $NODES, so others lead its tiered partitions where they can", Remedy: StoreApart.Remedy,
 	})
 
 	// These wait for another node's reply to a sign. The second is longer than deletions wait after a normal start.
