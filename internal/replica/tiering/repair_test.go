@@ -155,6 +155,10 @@ func TestEvictionNeedsTheOtherNodes(t *testing.T) {
 			if err := r.service.Problems()[0].Err; !strings.Contains(err.Error(), want) || r.store.count("put") > 0 {
 				t.Errorf("%d writes and %q, want none and %q", r.store.count("put"), err, want)
 			}
+			if leaderMisses {
+				r.others.Store(&[]ProbeResult{misses(2)})
+				r.await("another upload", func() bool { return r.store.count("put") > 0 })
+			}
 			r.others.Store(&[]ProbeResult{has(2)})
 			r.evictRest()
 		})
