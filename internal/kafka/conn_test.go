@@ -300,7 +300,11 @@ func TestAsideAnswersOnlyForCoordinators(t *testing.T) {
 	r := newRig(t, nil)
 	r.srv.SetAside(true)
 	c := r.dial()
-	ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 3)
+	c.send(&kmsg.ApiVersionsRequest{ClientSoftwareName: "librdkafka", ClientSoftwareVersion: "2.0.2"}, 3)
+	c.closed()
+
+	c = r.dial()
+	ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{ClientSoftwareName: "kgo", ClientSoftwareVersion: "1.20.0"}, 3)
 	ask[*kmsg.HeartbeatResponse](c, kmsg.NewPtrHeartbeatRequest(), 4)
 	ask[*kmsg.EndTxnResponse](c, kmsg.NewPtrEndTxnRequest(), 3)
 	c.send(kmsg.NewPtrMetadataRequest(), 9)

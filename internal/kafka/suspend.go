@@ -32,7 +32,10 @@ func (s *Server) SetAside(aside bool) { s.steppedAside.Store(aside) }
 // NOT_COORDINATOR: franz-go keeps its coordinator for as long as that accepts connections.
 func servedAside(a *api, req kmsg.Request) bool {
 	switch req := req.(type) {
-	case *kmsg.ApiVersionsRequest, *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest,
+	case *kmsg.ApiVersionsRequest:
+		// librdkafka must fail here: it repeats a request for metadata on the first node that greets it.
+		return req.ClientSoftwareName == "kgo" || req.ClientSoftwareName == OwnSoftware
+	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest,
 		*kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.TxnOffsetCommitRequest,
 		*kmsg.EndTxnRequest, *kmsg.DescribeTransactionsRequest:
 		return true
