@@ -49,7 +49,7 @@ func (w *world) detachable(g *raftGroup) []*partition {
 	case !g.pinned:
 		return g.partitions
 	}
-	return slices.DeleteFunc(slices.Clone(g.partitions), func(p *partition) bool { return p.pinned })
+	return slices.DeleteFunc(slices.Clone(g.partitions), func(p *partition) bool { return w.pinned[p] })
 }
 
 // levelShards plans one split or move when no whole shard brings two nodes closer to the average.

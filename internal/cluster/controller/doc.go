@@ -4,8 +4,8 @@
 // # Plan
 //
 // Plan is a pure function from a view and a few facts (the time, since when nodes are down) to
-// changes. It indexes the view as a world, with one list of raft groups and one of partitions, and
-// runs these planners in order. At most one of them changes any one raft group.
+// changes. It indexes the view as a world, with all raft groups and the partitions of the topics that may need
+// work (see index), and runs these planners in order. At most one of them changes any one raft group.
 //
 //   - remove deletes the keys that a tombstone names. An assignment whose topic is merely missing stays.
 //   - followSplits assigns partitions to their new shard, and then ends the split.
@@ -75,5 +75,6 @@
 //     they wait.
 //   - Nodes treat a topic's key that an operator has put as invalid until the controller completes it,
 //     so that needs no new format. A name that has assignments never gets a new id.
-//   - A plan covers the whole view, so Run rests ten times as long as it took, up to a second, or until a topic changes.
+//   - A plan visits all raft groups, so Run rests ten times as long as it took, up to a second, or until a topic changes.
+//   - A planner that looks at partitions for a new reason needs that reason in world.atRest and index.openChanged.
 package controller

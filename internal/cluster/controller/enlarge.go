@@ -74,10 +74,10 @@ func followSize(w *world) {
 			requested[op.Topic] = append(requested[op.Topic], len(op.Replicas))
 		}
 	}
-	for _, name := range w.view.TopicNames() {
-		topic := w.view.Topics.Get(name)
+	for _, name := range w.open {
+		topic, exists := w.view.Topics.Lookup(name)
 		switch fewest, most := w.replicaRange(name); {
-		case fewest == 0 || w.resizing[name] || w.view.Broken["topics/"+name] != "":
+		case !exists || fewest == 0 || w.resizing[name] || w.view.Broken["topics/"+name] != "":
 			continue
 		case fewest > int(topic.ReplicationFactor):
 			topic.ReplicationFactor = int16(fewest)
@@ -98,7 +98,7 @@ func followSize(w *world) {
 func (w *world) replicaRange(topic string) (fewest, most int) {
 	id := w.view.Topics.Get(topic).ID
 	fewest = cluster.MaxReplicas
-	for _, p := range w.topics[topic] {
+	for _, p := range w.index.topics[topic] {
 		g := p.group
 		if g == nil || g.touched || !g.settled() || p.TopicID != id {
 			return 0, 0

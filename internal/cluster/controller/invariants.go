@@ -3,10 +3,41 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/invariants"
 )
+
+// checkedPlan is runPlanners with the invariants of checkPlan, and one more: an index changes no plan.
+func checkedPlan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
+	if facts.Met != nil {
+		facts.Met = sync.OnceValue(facts.Met)
+	}
+	if ask := facts.StopObstacles; ask != nil { // both plans get the same answers
+		answers := map[int32][]health.Obstacle{}
+		facts.StopObstacles = func(node int32) []health.Obstacle {
+			if _, asked := answers[node]; !asked {
+				answers[node] = ask(node)
+			}
+			return answers[node]
+		}
+	}
+	changes, balanced = runPlanners(view, facts)
+	if err := checkPlan(view, changes); err != nil {
+		invariants.Violated("plan for revision %d: %v", view.Revision, err)
+	}
+	if facts.index != nil {
+		facts.index = nil
+		if all, allBalanced := runPlanners(view, facts); allBalanced != balanced || !reflect.DeepEqual(all, changes) {
+			invariants.Violated("plan for revision %d: %v for what has changed, but %v for all partitions", view.Revision, changes, all)
+		}
+	}
+	return changes, balanced
+}
 
 // checkPlan returns the first invariant that a plan violates. Its cost follows the number of changes,
 // not the size of the view.

@@ -87,7 +87,7 @@ func (w *world) inUse() map[*raftGroup]bool {
 		case op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer:
 			groups[w.groupOf(&op)] = true
 		case op.Kind == cluster.OpReplicationFactor:
-			for _, p := range w.topics[op.Topic] {
+			for _, p := range w.index.topics[op.Topic] {
 				groups[p.group] = true
 			}
 		}
@@ -170,7 +170,7 @@ func (w *world) surplus(accept func(*raftGroup) bool) (merges [][]*raftGroup) {
 // mergeable reports whether a shard may be merged although nobody has named it. A recovered one may not,
 // because its quarantined replicas are deleted with it.
 func (w *world) mergeable(g *raftGroup) bool {
-	return len(g.partitions) > 0 && g.Recovered == nil && !g.status.Busy && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes/4 &&
+	return len(g.partitions) > 0 && len(g.partitions) < mergedPartitions && g.Recovered == nil && !g.status.Busy && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes/4 &&
 		!slices.ContainsFunc(g.partitions, func(p *partition) bool { return w.view.Topics.Get(p.tp.Topic).Unshared() })
 }
 

@@ -92,9 +92,11 @@ func TestBalancerMergesOnlySmallQuietShards(t *testing.T) {
 		"unaccounted": statuses(func(s *cluster.ShardStatus) { s.Partitions++ }),
 		"snapshot":    statuses(func(s *cluster.ShardStatus) { s.ManifestBytes = 1 << 20 }),
 		"large": func(m *shardModel) {
-			for tp, a := range m.Assignments.All() {
-				m.Status[a.Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = 3 << 30
+			m.bytes = map[cluster.TopicPartition]int64{}
+			for tp := range m.Assignments.All() {
+				m.bytes[tp] = 3 << 30
 			}
+			m.tell()
 		},
 		"in use": func(m *shardModel) {
 			m.addNodes("a/1")

@@ -71,8 +71,8 @@ func (o *operator) pin() {
 		if g := o.groupOf(&op); g != nil {
 			// A move that only confirmed the placement is no reason for more shards.
 			g.pinned, g.closed = true, g.closed || op.State != cluster.OpDone || op.Generation > 0
-			if p := o.find(op.TP()); p != nil && op.State.Final() {
-				p.pinned = true
+			if p := o.index.find(op.TP()); p != nil && op.State.Final() {
+				o.pinned[p] = true
 			} else {
 				g.pinnedWhole = true
 			}

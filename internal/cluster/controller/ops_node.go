@@ -199,7 +199,7 @@ func (o *operator) burden(n *node) (replicas int, bytes int64) {
 
 // withoutShardKey counts a node's partitions whose shard has no key. Only their assignments name the node.
 func (o *operator) withoutShardKey(n *node) (count int) {
-	for _, p := range o.inShards {
+	for _, p := range o.partitions {
 		if p.group == nil && hasNode(p.Replicas, n.id) {
 			count++
 		}

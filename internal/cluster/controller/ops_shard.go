@@ -24,7 +24,7 @@ type shardRequestKey struct {
 
 // requestOf returns nil unless the operation moves or transfers a partition in a shard.
 func (o *operator) requestOf(op *cluster.Op) *shardRequest {
-	p := o.find(op.TP())
+	p := o.index.find(op.TP())
 	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || p.Shard == 0 {
 		return nil
 	}
@@ -47,8 +47,8 @@ func (o *operator) findRequests() {
 		if op.State.Final() || op.Cancel || op.Sensible() != nil {
 			continue
 		}
-		if e := o.requestOf(&op); e != nil && !slices.Contains(e.partitions, o.find(op.TP())) {
-			e.partitions = append(e.partitions, o.find(op.TP()))
+		if e := o.requestOf(&op); e != nil && !slices.Contains(e.partitions, o.index.find(op.TP())) {
+			e.partitions = append(e.partitions, o.index.find(op.TP()))
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (o *operator) orderFollowers(op *cluster.Op, g *raftGroup) bool {
 	}
 	partitions := g.partitions
 	if op.Shard == 0 {
-		partitions = []*partition{o.find(op.TP())}
+		partitions = []*partition{o.index.find(op.TP())}
 	}
 	want := cluster.OrderFollowers(g.Replicas, op.Replicas)
 	for _, p := range partitions {

@@ -14,7 +14,7 @@ const settleTime, maxSettle = time.Minute, 10 * time.Minute
 
 // patience decides when the balancer waits. Its zero value has it run.
 type patience struct {
-	topics         map[string]int32 // partitions by topic id
+	topics         cluster.TopicMap
 	nodes          map[int32]string // what decides whether each takes replicas
 	paused         bool
 	resting        bool      // the cluster was balanced, and the balancer has not started since
@@ -23,22 +23,21 @@ type patience struct {
 
 // waits takes in a view, and returns how long the balancer is to wait at most; 0: it may run.
 func (p *patience) waits(v *cluster.View, now time.Time) time.Duration {
-	topics, nodes := make(map[string]int32, v.Topics.Len()), make(map[int32]string, len(v.Nodes))
-	for _, t := range v.Topics.All() {
-		topics[t.ID] = t.Partitions
-	}
+	nodes := make(map[int32]string, len(v.Nodes))
 	for id, n := range v.Nodes {
 		nodes[id] = n.State + v.Wishes[id].State
 	}
-	if !maps.Equal(topics, p.topics) {
-		if p.changed = now; p.first.IsZero() {
-			p.first = now
+	for name := range v.Topics.ChangedSince(p.topics) {
+		if t, was := v.Topics.Get(name), p.topics.Get(name); t.ID != was.ID || t.Partitions != was.Partitions {
+			if p.changed = now; p.first.IsZero() {
+				p.first = now
+			}
 		}
 	}
 	if !maps.Equal(nodes, p.nodes) || p.paused != v.Rebalance.Paused {
 		p.resting = false
 	}
-	p.topics, p.nodes, p.paused = topics, nodes, v.Rebalance.Paused
+	p.topics, p.nodes, p.paused = v.Topics, nodes, v.Rebalance.Paused
 	if left := min(p.changed.Add(settleTime).Sub(now), p.first.Add(maxSettle).Sub(now)); p.resting && left > 0 {
 		return left
 	}

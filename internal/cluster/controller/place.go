@@ -14,7 +14,7 @@ func place(w *world) {
 	var placed, leaders [][]*node // of the Place changes: their nodes, and the prefix of those that may lead
 	first, room := len(w.changes), sync.OnceValue(func() *cluster.Capacity { return w.view.Capacity() })
 	shared := newSharing(w)
-	for _, name := range w.view.TopicNames() {
+	for _, name := range w.open {
 		topic := w.view.Topics.Get(name)
 		if _, broken := w.view.Broken["topics/"+name]; broken {
 			continue
@@ -27,7 +27,7 @@ func place(w *world) {
 				continue
 			}
 		}
-		for _, a := range w.topics[name][:topic.Partitions] {
+		for _, a := range w.index.topics[name][:topic.Partitions] {
 			tp, index := a.tp, a.tp.Partition
 			if len(a.Replicas) > 0 {
 				if a.TopicID == topic.ID {

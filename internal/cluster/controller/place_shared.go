@@ -135,7 +135,7 @@ func (s *sharing) count(topic string) {
 		return
 	}
 	s.topic, s.ofTopic = topic, map[*node]int{}
-	for _, p := range s.topics[topic] {
+	for _, p := range s.index.topics[topic] {
 		if len(p.Replicas) > 0 {
 			s.ofTopic[s.nodes[p.Replicas[0].Node]]++
 		}

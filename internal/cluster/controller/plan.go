@@ -58,7 +58,7 @@ type Facts struct {
 	// Young are the shards that have had their placement for less than mergeDelay.
 	Young map[int32]bool
 
-	lists *assignmentLists
+	index *index // from the last plan; nil: this one visits all partitions
 }
 
 func (f Facts) reached() time.Time    { return cmp.Or(f.Reached, f.Now) }
@@ -75,6 +75,13 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	if view.Meta == nil {
 		return nil, false
 	}
+	if invariants.Enabled {
+		return checkedPlan(view, facts)
+	}
+	return runPlanners(view, facts)
+}
+
+func runPlanners(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
 	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, evacuate, splitLarge, enlarge, followSize, followShards} {
@@ -85,16 +92,6 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	balanceLeaders(w)
 	if balanced = w.calm() && w.moving == 0 && len(w.changes) == before; balanced && !w.hasOutage() {
 		mergeSurplus(w)
-	}
-	if invariants.Enabled {
-		if err := checkPlan(view, w.changes); err != nil {
-			invariants.Violated("plan for revision %d: %v", view.Revision, err)
-		}
-		for _, p := range w.partitions {
-			if !p.stray && p.ModRevision != view.Assignments.Get(p.tp).ModRevision {
-				invariants.Violated("plan for revision %d has an outdated assignment of %s", view.Revision, p.tp)
-			}
-		}
 	}
 	return w.changes, balanced
 }

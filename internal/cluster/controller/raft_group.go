@@ -115,21 +115,35 @@ func (w *world) readStatus() {
 		}
 	}
 	for _, g := range w.groups {
-		if g.leader == nil {
+		leader := int32(-1)
+		if g.leader != nil {
+			leader = g.leader.id
+			g.leader.leading += g.weight()
+			g.seen = w.view.Status[leader].Assignments >= g.ModRevision
+		}
+		if !g.ID.IsShard() {
+			g.bytes = setSizes(g.partitions, w.view.Status[leader].Bytes)
 			continue
 		}
-		s := w.view.Status[g.leader.id]
-		g.leader.leading += g.weight()
-		g.seen = s.Assignments >= g.ModRevision
-		var sizes map[int32]int64
-		for i, p := range g.partitions {
-			if i == 0 || p.tp.Topic != g.partitions[i-1].tp.Topic {
-				sizes = s.Bytes[p.tp.Topic]
-			}
-			p.bytes = max(sizes[p.tp.Partition], 0)
-			g.bytes += p.bytes
+		s := w.index.shards[g.ID.Shard()]
+		if s.sizedBy != leader {
+			s.bytes, s.sizedBy = setSizes(g.partitions, w.view.Status[leader].Bytes), leader
 		}
+		g.bytes = s.bytes
 	}
+}
+
+// setSizes gives partitions their reported sizes, and returns the sum.
+func setSizes(partitions []*partition, reported sizes) (sum int64) {
+	var ofTopic map[int32]int64
+	for i, p := range partitions {
+		if i == 0 || p.tp.Topic != partitions[i-1].tp.Topic {
+			ofTopic = reported[p.tp.Topic]
+		}
+		p.bytes = max(ofTopic[p.tp.Partition], 0)
+		sum += p.bytes
+	}
+	return sum
 }
 
 func (g *raftGroup) claim(n *node, status cluster.ShardStatus) {

@@ -22,7 +22,9 @@ const (
 	// forgetInterval is how often old tombstones are looked for while nothing
 	// else happens.
 	forgetInterval = time.Hour
-	viewTimeout    = 10 * time.Second
+	// After fullPlanInterval, the next plan visits all partitions again.
+	fullPlanInterval = 10 * time.Minute
+	viewTimeout      = 10 * time.Second
 	// A plan that took long is followed by a rest of planShare times as long, but
 	// of maxRest at most: nodes report at any time.
 	planShare = 10
@@ -64,7 +66,8 @@ type term struct {
 	written map[string]time.Time              // when operations were written
 	created map[cluster.RaftGroupID]time.Time // see Facts.Created
 
-	lists    assignmentLists
+	index    *index
+	indexed  time.Time // when it was new
 	patience patience
 	settles  time.Duration // until the balancer may run; 0: it may
 	ages     ages
@@ -137,7 +140,10 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	t.watchAway(view, now)
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
 	maps.DeleteFunc(t.written, func(id string, _ time.Time) bool { _, exists := view.Ops[id]; return !exists })
-	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created, lists: &t.lists}
+	if now.Sub(t.indexed) >= fullPlanInterval {
+		t.index, t.indexed = newIndex(), now
+	}
+	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created, index: t.index}
 	if t.opts.Time != nil {
 		facts.Reached, facts.ClusterNow = t.opts.Time()
 	}

@@ -9,9 +9,9 @@ import (
 
 // followShards updates the copies of each shard's placement in the assignments of its partitions.
 func followShards(w *world) {
-	for _, p := range w.inShards {
+	for _, p := range w.partitions {
 		switch {
-		case w.isDeleted(p) || w.view.IsBroken(p.tp):
+		case p.Shard == 0 || w.isDeleted(p) || w.view.IsBroken(p.tp):
 		case p.group == nil:
 			w.blocked(p.tp, fmt.Sprintf("the key of shard %d is missing; restore it from the nodes: raftsman cluster restore-metadata", p.Shard))
 		case !p.SameAs(p.group.Placement):
@@ -22,7 +22,7 @@ func followShards(w *world) {
 
 // assignTo plans an assignment that names a shard and copies its placement.
 func (w *world) assignTo(p *partition, shard *raftGroup) {
-	p.Assignment, p.group = p.In(shard.RaftGroup), shard
+	p.Assignment, p.group, w.index.open[p.tp.Topic] = p.In(shard.RaftGroup), shard, true
 	w.changes = append(w.changes, Change{Kind: cluster.Follow, TP: p.tp, Assignment: p.Assignment, Revision: p.ModRevision, Reason: "its shard has changed"})
 }
 

@@ -214,7 +214,7 @@ func (s *sim) report() {
 }
 
 func (s *sim) factsNow() Facts {
-	return Facts{Options: s.opts, Now: s.now, Away: s.away, Written: s.written, Replicas: s.facts.Replicas}
+	return Facts{Options: s.opts, Now: s.now, Away: s.away, Written: s.written, Replicas: s.facts.Replicas, index: s.facts.index}
 }
 
 // round is a report, a plan, and what the plan decided; it says whether

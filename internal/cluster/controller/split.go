@@ -93,7 +93,7 @@ func followSplits(w *world) {
 		switch left, known := w.leaving(into); {
 		case len(left) > 0 && w.tookOver(into):
 			for _, m := range left {
-				p := w.find(m.TP())
+				p := w.index.find(m.TP())
 				p.Slot = m.Slot
 				w.assignTo(p, into)
 			}
@@ -115,7 +115,7 @@ func (w *world) leaving(into *raftGroup) (left []cluster.SplitPartition, known b
 	known = true
 	for _, m := range into.Split.Partitions {
 		_, dead := w.view.Deleted[m.TopicID]
-		switch p := w.find(m.TP()); {
+		switch p := w.index.find(m.TP()); {
 		case dead:
 		case p == nil || p.TopicID != m.TopicID || w.view.IsBroken(p.tp):
 			known = false

@@ -20,7 +20,7 @@ func Without(view *cluster.View, id int32) (from []int32, err error) {
 	delete(others.Nodes, id)
 	w := newWorld(&others, Facts{})
 	uses := func(p cluster.Placement) bool { return hasNode(p.Replicas, id) || hasNode(p.Former, id) }
-	for _, p := range w.inShards {
+	for _, p := range w.partitions {
 		if p.group == nil && !w.isDeleted(p) && uses(p.Placement) {
 			return nil, fmt.Errorf("%s: the key of its shard is missing", p.tp)
 		}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -76,9 +77,10 @@ type world struct {
 	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
 	solos      map[string][]*raftGroup // partitions' own raft groups by topic, sorted by index
 	shards     []*raftGroup            // sorted by number
-	partitions []*partition            // sorted by topic and index
-	topics     map[string][]*partition // by topic, sorted by index
-	inShards   []*partition            // those that are assigned to a shard
+	index      *index
+	open       []string            // the topics that may need work, sorted; see index
+	partitions []*partition        // those of the open topics, in order
+	pinned     map[*partition]bool // an operator chose their nodes
 
 	budget   int             // how many replicas may start to move
 	kept     int             // the part of the budget that is reserved for a waiting operation
@@ -96,9 +98,8 @@ func newWorld(view *cluster.View, facts Facts) *world {
 	facts.Moves = facts.moveLimit(len(view.Nodes))
 	w := &world{
 		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
-		topics: map[string][]*partition{}, solos: map[string][]*raftGroup{}, budget: facts.Moves, assignsDeleted: view.AssignsDeleted(),
+		index: cmp.Or(facts.index, newIndex()), pinned: map[*partition]bool{}, solos: map[string][]*raftGroup{}, budget: facts.Moves, assignsDeleted: view.AssignsDeleted(),
 	}
-	w.findPartitions()
 	w.findGroups()
 	w.findNodes()
 	w.findCandidates()
