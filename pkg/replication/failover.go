@@ -66,6 +66,7 @@ type orphan struct {
 	tried  time.Time // when it last stood
 	again  time.Time // when it may stand again
 	tries  int
+	heard  int // how many other replicas have reported to it; see hasNewListener
 }
 
 const (
@@ -284,7 +285,7 @@ func (f *failover) scan(regular bool) {
 		if now.Sub(o.since) > patientAfter || len(f.orphans) > manyOrphans {
 			every = patientReport
 		}
-		if now.Sub(o.told) >= every {
+		if f.hasNewListener(o) || now.Sub(o.told) >= every {
 			o.told = now
 			reporting = append(reporting, o)
 		}

@@ -250,3 +250,17 @@ func TestFailoverDoesNotWaitForAScan(t *testing.T) {
 		equal(t, h.group[3].Status(), Status{20, 3, false})
 	})
 }
+
+// The preferred leader is elected at once, also if it is opened last and has missed the others' reports.
+func TestFirstElectionDoesNotWaitForAScan(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		for _, id := range []int32{3, 2, 1} {
+			l := new(list)
+			g, err := h.up[id].OpenGroup(GroupConfig{Replica: uint64(10 * id), Initial: []uint64{10, 20, 30}, StateMachine: l, Membership: l})
+			must(t, err)
+			h.group[id] = g
+			pass(moment)
+		}
+		equal(t, h.group[3].Status(), Status{10, 2, false})
+	})
+}

@@ -109,6 +109,22 @@ func (f *failover) store(replica, from uint64, r report) {
 	m[from] = r
 }
 
+// hasNewListener reports whether one more replica has reported to an orphan that has known no leader since
+// it was opened. That replica was probably opened later, and has missed the orphan's reports.
+func (f *failover) hasNewListener(o *orphan) bool {
+	if o.lost.leader != 0 {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before, others := o.heard, len(f.reports[o.g.replica])
+	if _, own := f.reports[o.g.replica][o.g.replica]; own {
+		others--
+	}
+	o.heard = max(before, others)
+	return others > before
+}
+
 func (f *failover) forget(replica uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
