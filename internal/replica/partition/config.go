@@ -67,6 +67,18 @@ type Config struct {
 	MaintenanceInterval time.Duration
 }
 
+// ownConfig has the fields of Config in which the partitions of a shard differ. They share the others.
+type ownConfig struct {
+	*Config
+	Topic, TopicID, Dir string
+	Index               int32
+	Placeholder         *int64
+	OnCorruptSegment    func(segment int64, err *seglog.DamageError)
+	OnCompaction        func()
+	AskCompacted        func(ctx context.Context, replica uint64) (int64, error)
+	OnStatus            func(replication.Status)
+}
+
 // Settings are a topic's configuration. They may change at any time and matter
 // on the leader only, which puts what must be the same on all replicas into
 // entries.

@@ -28,10 +28,9 @@ type Offsets struct {
 // A Partition is one node's copy of a partition. Its Machine applies committed commands to it,
 // and it serves reads of the result. Its exported methods are safe for concurrent use.
 type Partition struct {
-	cfg    Config
-	topic  *topicCounters // may be nil
-	logger *slog.Logger
-	group  *group
+	cfg   ownConfig
+	topic *topicCounters // may be nil
+	group *group
 
 	// A Shard maintains the fields below. A Solo uses only sealedFor.
 	slot      uint32
@@ -87,11 +86,15 @@ type Partition struct {
 	producersSize int64
 }
 
-func newPartition(cfg Config) *Partition {
+// newPartition takes Settings and the fields of ownConfig from cfg, and all others from shared.
+func newPartition(cfg Config, shared *Config) *Partition {
 	p := &Partition{
-		cfg: cfg, offsets: Offsets{Epoch: -1},
-		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
-		state:  state{producers: producers.New(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
+		cfg: ownConfig{
+			Config: shared, Topic: cfg.Topic, TopicID: cfg.TopicID, Index: cfg.Index, Dir: cfg.Dir, Placeholder: cfg.Placeholder,
+			OnCorruptSegment: cfg.OnCorruptSegment, OnCompaction: cfg.OnCompaction, AskCompacted: cfg.AskCompacted, OnStatus: cfg.OnStatus,
+		},
+		offsets: Offsets{Epoch: -1},
+		state:   state{producers: producers.New(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
 	p.SetSettings(cfg.Settings)
 	p.appender.p, p.compactor.p = p, p
@@ -99,6 +102,11 @@ func newPartition(cfg Config) *Partition {
 		p.topic = cfg.Metrics.topics.of(cfg.Topic)
 	}
 	return p
+}
+
+// logger makes a new one for each call, because a node has many partitions and few of them ever log.
+func (p *Partition) logger() *slog.Logger {
+	return p.cfg.Logger.With("topic", p.cfg.Topic, "partition", p.cfg.Index, "replica", p.cfg.Replica)
 }
 
 func logDir(dir string) string    { return vfs.Join(dir, "log") }
@@ -237,6 +245,7 @@ func (p *Partition) ensureLog() error {
 func (p *Partition) openLog(st seglog.State) error {
 	opts := p.cfg.Segments
 	opts.Dir = logDir(p.cfg.Dir)
+	opts.Late = p.slot != 0 // adding partitions must not hold up a shard with directory syncs
 	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnCorruptSegment, p.cfg.Placeholder
 	log, err := seglog.Open(opts, st)
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 type ShardConfig struct {
 	// Config configures the raft group, and is the template for its partitions. Index is the shard's number.
 	Config
-	// Configure completes the configuration of a partition that is being opened. It has no Settings
-	// until ShareSettings, and so loses nothing to retention.
+	// Configure sets Placeholder, AskCompacted and the On functions of a partition that is being opened. That
+	// has no Settings until ShareSettings, and so loses nothing to retention.
 	Configure func(Identity, *Config)
 	// Deleted reports whether a topic has a tombstone.
 	Deleted func(topicID string) bool
@@ -218,9 +218,8 @@ func (s *Shard) newPartition(m Identity, segmentBytes int64) *Partition {
 	cfg := s.cfg.Config
 	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, SlotDir(s.cfg.Dir, m.Slot)
 	cfg.Settings, cfg.OnStatus = Settings{}, nil
-	cfg.Segments.Late = true // adding partitions must not hold up the shard with directory syncs
 	s.cfg.Configure(m, &cfg)
-	p := newPartition(cfg)
+	p := newPartition(cfg, &s.cfg.Config)
 	p.group, p.slot, p.state.segmentBytes = s.group, m.Slot, segmentBytes
 	return p
 }

@@ -56,7 +56,7 @@ func TestShareStateIsBounded(t *testing.T) {
 	shard, encoded, manifestBytes := new(group), change.Append(nil), 0
 	var last Shares
 	for range 1000 {
-		last = (&Partition{group: shard, cfg: Config{Level: func() int { return featurelevel.ShareGroups }}}).Shares()
+		last = (&Partition{group: shard, cfg: ownConfig{Config: &Config{Level: func() int { return featurelevel.ShareGroups }}}}).Shares()
 		state := share.State{Groups: []*share.Group{{Name: "g"}}}
 		last.p.publishSharesLocked(state)
 		if last.admit(change, encoded) == nil && state.Apply(change, 0, 0) == nil {
@@ -78,7 +78,7 @@ func TestShareStateIsBounded(t *testing.T) {
 
 func TestNewShareGroupsCountWhileTheyAreQueued(t *testing.T) {
 	r, size := newTransactor(t), (&share.Group{Name: "a"}).Size()
-	b := budget.New("shares", "--flag", 2*size, r.p.logger, nil)
+	b := budget.New("shares", "--flag", 2*size, r.p.logger(), nil)
 	r.p.cfg.Shares, r.p.cfg.Level = b, func() int { return featurelevel.ShareGroups }
 	r.apply(command{kind: kindShares, payload: share.Change{Op: share.Initialize, Group: "a", Epoch: share.Epoch{Term: 1}}.Append(nil)}, nil)
 	r.p.group.queue.accept(true)

@@ -33,9 +33,9 @@ type Solo struct {
 }
 
 func newSolo(cfg Config) *Solo {
-	p := newPartition(cfg)
-	s := &Solo{p: p, stager: stager{cfg: &p.cfg, logger: p.logger}}
-	p.group = newGroup(s, 1, &p.cfg, p.logger)
+	p := newPartition(cfg, &cfg)
+	s := &Solo{p: p, stager: stager{cfg: &cfg, logger: p.logger()}}
+	p.group = newGroup(s, 1, &cfg, s.stager.logger)
 	return s
 }
 
@@ -159,7 +159,7 @@ func (s *Solo) encode(items []item) []byte { return items[0].command }
 func (s *Solo) began() {
 	s.note()
 	o, _ := s.p.Offsets()
-	s.p.logger.Info("leading the partition", "term", o.Epoch, "high_watermark", o.HighWatermark)
+	s.p.logger().Info("leading the partition", "term", o.Epoch, "high_watermark", o.HighWatermark)
 }
 
 // Partition returns the raft group's only partition.

@@ -238,7 +238,7 @@ func (s *stager) sweep(p *Partition) (removed bool) {
 	removed, err := s.removeUnused(p)
 	jobs.Leftovers.Report(p.cfg.Board, p, jobs.Failure{Err: err, While: func() bool { return !p.Closed() }})
 	if err != nil {
-		p.logger.Warn("can't remove segments that were fetched to catch up", "err", err)
+		p.logger().Warn("can't remove segments that were fetched to catch up", "err", err)
 	}
 	return removed
 }
@@ -257,7 +257,7 @@ func (s *stager) removeUnused(p *Partition) (removed bool, err error) {
 	if err != nil || ok && next > applied.HighWatermark && age < maxStagedAge {
 		return false, err
 	}
-	p.logger.Info("removing segments that were fetched to catch up and are not needed", "next_offset", applied.HighWatermark, "staged_next_offset", next, "age", age.Round(time.Second))
+	p.logger().Info("removing segments that were fetched to catch up and are not needed", "next_offset", applied.HighWatermark, "staged_next_offset", next, "age", age.Round(time.Second))
 	if err := fsys.RemoveAll(dir); err != nil {
 		return false, err
 	}

@@ -16,7 +16,7 @@ func (s *stager) makeRoom(p *Partition, leader seglog.State) {
 	}
 	life := p.Storage().Life()
 	if err := p.Storage().removeExpired(life, firstKept(leader, life)); err != nil {
-		p.logger.Warn("cannot remove expired segments from a full disk", "err", err)
+		p.logger().Warn("cannot remove expired segments from a full disk", "err", err)
 	}
 }
 

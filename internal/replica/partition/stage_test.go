@@ -268,8 +268,8 @@ func TestFailureTellsTheRemedy(t *testing.T) {
 	defer w.Close()
 	leader, follower := openMachine(t, w), openMachine(t, w)
 	var told strings.Builder
-	leader.logger = slog.New(slog.NewTextHandler(&told, nil))
-	leader.group.logger, follower.logger, follower.group.logger = leader.logger, leader.logger, leader.logger
+	logger := slog.New(slog.NewTextHandler(&told, nil))
+	leader.cfg.Logger, leader.group.logger, follower.cfg.Logger, follower.group.logger = logger, logger, logger, logger
 	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader)
 	manifest, _ := stageFrom(t, leader, follower)
 	follower.cfg.Segments.FS = vfs.NewFail(follower.cfg.Segments.FS, func(op vfs.Op, _ string) error {

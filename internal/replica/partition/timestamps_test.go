@@ -37,7 +37,8 @@ func timed(base, top int64, times ...int64) record.Batch {
 
 // checker is a partition that can only check batches.
 func checker(now time.Time) *Partition {
-	return newPartition(Config{Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, Level: func() int { return featurelevel.Known }})
+	cfg := Config{Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, Level: func() int { return featurelevel.Known }}
+	return newPartition(cfg, &cfg)
 }
 
 // Records outside the timestamp bounds are refused. The clock is at 1,000,000.
