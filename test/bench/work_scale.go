@@ -150,11 +150,17 @@ func (e *env) operate(ctx context.Context, f figures) error {
 		if err := e.ps.addNode(); err != nil {
 			return err
 		}
-		return e.awaitReady(ctx, e.ps.nodes()[scaleNodes])
+		return e.awaitShare(ctx, e.ps.nodes()[scaleNodes])
 	})
 	timed("drain_s", func() error {
-		_, err := output(ctx, nodes[0].Args[0], "node", "drain", "2", "--http", strings.TrimPrefix(nodes[0].web(), "http://"))
-		return err
+		node2 := func(verb string) error {
+			_, err := output(ctx, nodes[0].Args[0], "node", verb, "2", "--http", strings.TrimPrefix(nodes[0].web(), "http://"))
+			return err
+		}
+		if err := node2("drain"); err != nil {
+			return err
+		}
+		return node2("undrain") // a drained node makes the cluster degraded
 	})
 	timed("restart_s", func() error {
 		if err := nodes[2].Signal(syscall.SIGTERM); err != nil {
@@ -178,6 +184,18 @@ func (p *process) web() string { return strings.TrimSuffix(p.metrics, "/metrics"
 
 func (e *env) awaitReady(ctx context.Context, p *process) error {
 	return e.ps.until(ctx, p.Name, scaleLimit, func(ctx context.Context) error { return answers(ctx, p.web()+"/readyz") })
+}
+
+// awaitShare waits until a new node has nine tenths of its share of the replicas.
+func (e *env) awaitShare(ctx context.Context, p *process) error {
+	want := 0.9 * float64(int(e.client.replicas)*e.thousands*largeTopic) / (scaleNodes + 1)
+	return e.ps.until(ctx, p.Name+"'s share", 2*scaleLimit, func(ctx context.Context) error {
+		metrics, err := scrape(ctx, p.metrics)
+		if have := metrics["raftsman_replicas"]; err == nil && have < want {
+			return errors.Join(fmt.Errorf("it has %.0f replicas", have), pass(ctx, time.Second))
+		}
+		return err
+	})
 }
 
 // awaitHealth waits until the first node and the last say that the cluster is healthy.
