@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // Overcommit times Node.MaxReplicas is the most that a node opens. It can be over its limit because of
@@ -66,10 +67,16 @@ func (c *Capacity) Take(partitions, factor int) error {
 
 // TakeUnplaced counts in the partitions that exist and wait to be placed, if they fit.
 func (c *Capacity) TakeUnplaced(v *View) *Capacity {
-	for _, name := range v.TopicNames() {
-		if t := v.Topics.Get(name); t.Placed < t.Partitions {
-			_ = c.Take(int(t.Partitions-v.EverPlaced(name, t)), int(t.ReplicationFactor)) // what does not fit is never placed
+	var names []string
+	for name, t := range v.Topics.All() {
+		if t.Placed < t.Partitions {
+			names = append(names, name)
 		}
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		t := v.Topics.Get(name)
+		_ = c.Take(int(t.Partitions-v.EverPlaced(name, t)), int(t.ReplicationFactor)) // what does not fit is never placed
 	}
 	return c
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"reflect"
 	"slices"
@@ -23,65 +22,11 @@ import (
 const (
 	pagedFrom   = 32 << 10 // bytes of a status
 	statusPages = 256
-	// pageRun neighbouring partitions share a page.
-	pageRun = 64
 	// copyRate bounds the bytes per second of the copy, and maxCopy its size without pages.
 	copyRate, maxCopy = 16 << 10, 1 << 20
 )
 
 type pageKey struct{ node, page int32 }
-
-// pages splits a status. Empty pages are left out.
-func (s NodeStatus) pages() map[int32]*NodeStatus {
-	all := map[int32]*NodeStatus{0: {Node: s.Node, Shards: s.Shards, Stateless: s.Stateless, Assignments: s.Assignments}}
-	page := func(hash uint64) *NodeStatus {
-		i := 1 + int32(hash%statusPages)
-		if all[i] == nil {
-			all[i] = &NodeStatus{Node: s.Node}
-		}
-		return all[i]
-	}
-	of := func(topic string) func(index int32) *NodeStatus {
-		hash := uint64(crc32.ChecksumIEEE([]byte(topic)))
-		return func(index int32) *NodeStatus { return page(hash + uint64(index/pageRun)) }
-	}
-	spread(s.Leads, of, func(p *NodeStatus) *map[string]map[int32]uint64 { return &p.Leads })
-	spread(s.Lagging, of, func(p *NodeStatus) *map[string]map[int32][]int32 { return &p.Lagging })
-	spread(s.Bytes, of, func(p *NodeStatus) *map[string]map[int32]int64 { return &p.Bytes })
-	for topic, list := range s.Moving {
-		at := of(topic)
-		for _, index := range list {
-			p := at(index)
-			p.Moving = appendTo(p.Moving, topic, index)
-		}
-	}
-	for _, id := range s.Freed {
-		p := page(id / pageRun)
-		p.Freed = append(p.Freed, id)
-	}
-	for _, id := range s.RolledBack {
-		p := page(id / pageRun)
-		p.RolledBack = append(p.RolledBack, id)
-	}
-	return all
-}
-
-// spread copies the entries of one field into the statuses that to chooses.
-func spread[V any](from map[string]map[int32]V, to func(topic string) func(int32) *NodeStatus, field func(*NodeStatus) *map[string]map[int32]V) {
-	for topic, values := range from {
-		at := to(topic)
-		for index, v := range values {
-			m := field(at(index))
-			if *m == nil {
-				*m = make(map[string]map[int32]V)
-			}
-			if (*m)[topic] == nil {
-				(*m)[topic] = make(map[int32]V)
-			}
-			(*m)[topic][index] = v
-		}
-	}
-}
 
 func appendTo(m map[string][]int32, topic string, indexes ...int32) map[string][]int32 {
 	if m == nil {
@@ -160,6 +105,7 @@ type StatusWriter struct {
 	lease clientv3.LeaseID
 	// written are the pages in etcd, with nil for one whose write has failed; nil: not paged.
 	written  map[int32][]byte
+	pager    pager
 	copy     *NodeStatus // that is not in status/<node> yet
 	nextCopy time.Time
 }
@@ -169,7 +115,8 @@ func (s *Store) StatusWriter(lease clientv3.LeaseID) *StatusWriter {
 	return &StatusWriter{s: s, lease: lease}
 }
 
-// Write publishes a status. Errors: ErrFrozen, ErrUnavailable, and etcd's own.
+// Write publishes a status. Nobody may change a topic's maps and lists in it afterwards.
+// Errors: ErrFrozen, ErrUnavailable, and etcd's own.
 func (w *StatusWriter) Write(ctx context.Context, st NodeStatus) error {
 	if w.written != nil {
 		w.copy = &st
@@ -226,21 +173,23 @@ func (w *StatusWriter) writeCopy(ctx context.Context, st NodeStatus, value []byt
 }
 
 func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
-	pages, limit := st.pages(), w.s.limits.current()
+	w.pager.update(st, w.s.View().Assignments)
+	limit := w.s.limits.current()
 	var ops []clientv3.Op
 	batch, size := make(map[int32][]byte), 0
 	for i := int32(statusPages); i >= 0; i-- {
-		old, exists := w.written[i]
-		if p := pages[i]; p != nil {
-			value, err := Encode(p)
-			if err != nil {
-				return err
-			}
-			if !bytes.Equal(value, old) {
-				ops, batch[i], size = append(ops, w.put(w.s.keys.StatusPage(st.Node, i), value)), value, size+len(value)
-			}
-		} else if exists {
+		if !w.pager.dirty[i] {
+			continue
+		}
+		value, err := w.pager.encode(st.Node, i)
+		if err != nil {
+			return err
+		}
+		switch old, exists := w.written[i]; {
+		case value == nil && exists:
 			ops, batch[i] = append(ops, clientv3.OpDelete(w.s.keys.StatusPage(st.Node, i))), nil
+		case !bytes.Equal(value, old):
+			ops, batch[i], size = append(ops, w.put(w.s.keys.StatusPage(st.Node, i), value)), value, size+len(value)
 		}
 		if len(ops) == 0 || i > 0 && len(ops) < limit.ops && size < limit.bytes/2 {
 			continue
@@ -257,6 +206,7 @@ func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
 		maps.DeleteFunc(w.written, func(page int32, value []byte) bool { _, sent := batch[page]; return sent && value == nil })
 		ops, batch, size = nil, make(map[int32][]byte), 0
 	}
+	clear(w.pager.dirty[:])
 	return nil
 }
 

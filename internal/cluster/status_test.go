@@ -42,7 +42,7 @@ func TestLargeStatus(t *testing.T) {
 		return bytes
 	}
 	whole := write()
-	st.Leads[name(1)][0] = 3
+	st.Leads[name(1)] = map[int32]uint64{0: 3}
 	delete(st.Leads, name(2))
 	if changed := write(); whole < 2e6 || changed > whole/50 {
 		t.Errorf("wrote %d bytes, and %d for two changes", whole, changed)
