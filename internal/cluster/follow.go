@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,9 @@ import (
 )
 
 const (
-	pageSize = 2000 // keys a request when everything is loaded
+	// When everything is loaded, a request reads pageSize keys, or up to ten times as many while they fit in
+	// pageBytes. etcd counts all remaining keys for each request.
+	pageSize, pageBytes = 2000, 4 << 20
 	// A view with more than largeView assignments rests gatherShare times as long as a batch took.
 	largeView, gatherShare, maxGather = 2000, 10, time.Second
 
@@ -338,8 +341,8 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	items := map[string]item{}
 	var rev int64
 	var seen sighting
-	for from, end := s.keys.base, clientv3.GetPrefixRangeEnd(s.keys.base); ; {
-		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(pageSize)}
+	for from, end, limit := s.keys.base, clientv3.GetPrefixRangeEnd(s.keys.base), pageSize; ; {
+		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(int64(limit))}
 		if rev > 0 {
 			opts = append(opts, clientv3.WithRev(rev))
 		}
@@ -354,7 +357,9 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 		} else if resp.Header.ClusterId != seen.etcdID {
 			return 0, fmt.Errorf("%w: two etcd clusters answer", errReload)
 		}
+		size := 0
 		for _, kv := range resp.Kvs {
+			size += len(kv.Key) + len(kv.Value)
 			rel := s.keys.relative(kv.Key)
 			items[rel] = fromKV(kv)
 			if rel == "meta" {
@@ -367,6 +372,7 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 			break
 		}
 		from = string(resp.Kvs[len(resp.Kvs)-1].Key) + "\x00"
+		limit = min(max(pageBytes/(size/len(resp.Kvs)), pageSize), 10*pageSize)
 	}
 	// Nobody else changes what is remembered, but anybody may have frozen it.
 	seen.items, seen.at = items, s.opts.Clock.Now()
@@ -383,8 +389,10 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	}
 	d := reload(s.keys, s.view.Load(), s.report)
 	d.loadLevel(items)
-	for _, rel := range d.putAssignments(items, s.items) {
-		it := items[rel]
+	rest := d.putAssignments(items, s.items)
+	slices.Sort(rest) // the pages of a status come before its copy
+	for _, rel := range rest {
+		it := d.shrinkCopy(rel, items[rel])
 		d.put(rel, it)
 		_, broken := d.next.Broken[rel]
 		items[rel] = it.after(s.items[rel], broken)
@@ -426,7 +434,7 @@ func (s *Store) take(events []*clientv3.Event) error {
 			changed[rel] = was
 			gone[rel] = was
 		} else {
-			it := fromKV(ev.Kv)
+			it := d.shrinkCopy(rel, fromKV(ev.Kv))
 			d.put(rel, it)
 			_, broken := d.next.Broken[rel]
 			changed[rel] = it.after(was, broken)

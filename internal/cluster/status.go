@@ -43,12 +43,18 @@ func (d *draft) joinPages() {
 		if !ok {
 			continue
 		}
+		j := pageJoin{before: d.old.pagesOf(node), now: d.next.pagesOf(node)}
+		if _, paged := d.old.pages[pageKey{node, 0}]; paged {
+			j.last = d.old.Status[node]
+		} else {
+			j.before = new([statusPages]NodeStatus) // the last status was not made of them
+		}
 		s := NodeStatus{Node: node, Shards: head.Shards, Stateless: head.Stateless, Assignments: head.Assignments}
-		s.Leads = joinField(d, node, func(p NodeStatus) map[string]map[int32]uint64 { return p.Leads })
-		s.Lagging = joinField(d, node, func(p NodeStatus) map[string]map[int32][]int32 { return p.Lagging })
-		s.Bytes = joinField(d, node, func(p NodeStatus) map[string]map[int32]int64 { return p.Bytes })
-		for i := range int32(statusPages) {
-			p := d.next.pages[pageKey{node, 1 + i}]
+		s.Leads = joinField(&j, func(p *NodeStatus) map[string]map[int32]uint64 { return p.Leads })
+		s.Lagging = joinField(&j, func(p *NodeStatus) map[string]map[int32][]int32 { return p.Lagging })
+		s.Bytes = joinField(&j, func(p *NodeStatus) map[string]map[int32]int64 { return p.Bytes })
+		for i := range j.now {
+			p := &j.now[i]
 			for topic, list := range p.Moving {
 				s.Moving = appendTo(s.Moving, topic, list...)
 			}
@@ -63,40 +69,75 @@ func (d *draft) joinPages() {
 	}
 }
 
-// joinField joins one field of a node's pages. Topics that no page has changed share the last view's maps.
-func joinField[V any](d *draft, node int32, field func(NodeStatus) map[string]map[int32]V) map[string]map[int32]V {
-	kept := make(map[string]map[int32]V)
-	if _, paged := d.old.pages[pageKey{node, 0}]; paged {
-		maps.Copy(kept, field(d.old.Status[node]))
+// pageJoin has a node's pages in two views, without page 0, and its status in the first.
+type pageJoin struct {
+	before, now *[statusPages]NodeStatus
+	last        NodeStatus
+}
+
+func (v *View) pagesOf(node int32) *[statusPages]NodeStatus {
+	var pages [statusPages]NodeStatus
+	for i := range pages {
+		pages[i] = v.pages[pageKey{node, 1 + int32(i)}]
 	}
-	for i := range int32(statusPages) {
-		before, now := field(d.old.pages[pageKey{node, 1 + i}]), field(d.next.pages[pageKey{node, 1 + i}])
+	return &pages
+}
+
+// joinField joins one field of a node's pages. Topics that no page has changed share the last view's maps.
+func joinField[V any](j *pageJoin, field func(*NodeStatus) map[string]map[int32]V) map[string]map[int32]V {
+	changed := map[string]map[int32]V{}
+	for i := range statusPages {
+		before, now := field(&j.before[i]), field(&j.now[i])
 		if reflect.ValueOf(before).UnsafePointer() == reflect.ValueOf(now).UnsafePointer() {
 			continue // the page has not changed
 		}
 		for _, page := range [...]map[string]map[int32]V{before, now} {
 			for topic := range page {
-				if !reflect.DeepEqual(before[topic], now[topic]) {
-					delete(kept, topic)
+				if changed[topic] == nil && !reflect.DeepEqual(before[topic], now[topic]) {
+					changed[topic] = make(map[int32]V, len(field(&j.last)[topic]))
 				}
 			}
 		}
 	}
-	joined := maps.Clone(kept)
-	for i := range int32(statusPages) {
-		for topic, values := range field(d.next.pages[pageKey{node, 1 + i}]) {
-			if kept[topic] == nil && len(values) > 0 {
-				if joined[topic] == nil {
-					joined[topic] = make(map[int32]V)
-				}
-				maps.Copy(joined[topic], values)
+	if len(changed) == 0 {
+		return field(&j.last)
+	}
+	for i := range statusPages {
+		page := field(&j.now[i])
+		topics := page
+		if len(changed) < len(page) {
+			topics = changed
+		}
+		for topic := range topics {
+			if values := changed[topic]; values != nil {
+				maps.Copy(values, page[topic])
 			}
+		}
+	}
+	joined := map[string]map[int32]V{}
+	maps.Copy(joined, field(&j.last))
+	for topic, values := range changed {
+		if joined[topic] = values; len(values) == 0 {
+			delete(joined, topic)
 		}
 	}
 	if len(joined) == 0 {
 		return nil
 	}
 	return joined
+}
+
+// shrinkCopy replaces the copy of a status that is in pages by a short value. No node reads the copy, and
+// each would otherwise check it, keep it and save it.
+func (d *draft) shrinkCopy(rel string, it item) item {
+	k := parseKey(rel)
+	if k.kind != "status/" || len(it.value) <= pagedFrom || !bytes.HasPrefix(it.value, []byte(`{"node":`)) {
+		return it
+	}
+	if _, paged := d.next.pages[pageKey{k.id, 0}]; paged {
+		it.value = fmt.Appendf(nil, `{"node":%d,"paged":true}`, k.id)
+	}
+	return it
 }
 
 // StatusWriter writes one node's status under one lease. It is for one goroutine.

@@ -22,6 +22,7 @@ const (
 	// The cost of a small topic is the mean of smallSamples, each of which the nodes get smallPause to finish.
 	smallSamples, smallPause = 8, 2 * time.Second
 	scaleLimit               = 10 * time.Minute
+	balancerWait             = 65 * time.Second // it starts a minute after the last new topic
 )
 
 // scale compares an empty cluster with the same one after e.thousands topics of largeTopic partitions.
@@ -32,6 +33,9 @@ func scale(ctx context.Context, e *env) (figures, error) {
 		return nil, err
 	}
 	if err := e.createLarge(ctx, f); err != nil {
+		return nil, err
+	}
+	if err := pass(ctx, balancerWait); err != nil {
 		return nil, err
 	}
 	if err := e.restingCosts(ctx, f, ""); err != nil {
@@ -45,8 +49,10 @@ func scale(ctx context.Context, e *env) (figures, error) {
 	if err := e.killAndStart(ctx, f, l); err != nil {
 		return nil, err
 	}
-	if err := e.operate(ctx, f); err != nil {
-		return nil, err
+	if e.system.name != released { // no limit refers to its figures
+		if err := e.operate(ctx, f); err != nil {
+			return nil, err
+		}
 	}
 	return f, l.finish(ctx)
 }

@@ -104,6 +104,9 @@ func (w *world) readStatus() {
 			}
 		}
 		for topic, terms := range s.Leads {
+			if len(w.solos[topic]) == 0 {
+				continue
+			}
 			moving := slices.Clone(s.Moving[topic])
 			slices.Sort(moving)
 			for index, term := range terms {

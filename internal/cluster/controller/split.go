@@ -140,7 +140,7 @@ func splitLarge(w *world) {
 			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "that has grown too large")
 		case g.status.ManifestBytes >= maxManifestBytes:
 			w.split(g, half(g.partitions, func(*partition) int64 { return 1 }), "that has too many producers or segments")
-		default:
+		case len(g.status.Hot) > 0:
 			if i := slices.IndexFunc(g.partitions, func(m *partition) bool { return slices.Contains(g.status.Hot, m.Slot) }); i >= 0 {
 				w.split(g, g.partitions[i:i+1], "it is busy enough to be alone")
 			}

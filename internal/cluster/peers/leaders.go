@@ -298,8 +298,8 @@ func (l *Leaders) encode(records []leaderRecord) []byte {
 
 // Receive merges a peer's message.
 func (l *Leaders) Receive(from int32, msg []byte) ([]byte, error) {
-	var m leaderMessage
-	if err := json.Unmarshal(msg, &m); err != nil {
+	m, err := decodeLeaders(msg)
+	if err != nil {
 		return nil, fmt.Errorf("leaders from node %d: %w", from, err)
 	}
 	l.mu.Lock()
