@@ -2,6 +2,8 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -51,4 +54,25 @@ func TestLargeStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.sees(t, "no status", func(v *cluster.View) bool { return len(v.Status) == 0 })
+}
+
+// etcd has the whole copy of a paged status for scripts. A node saves only the pages, and restarts from them.
+func TestCopyOfPagedStatusIsNotSaved(t *testing.T) {
+	t.Parallel()
+	c, dir := testetcd.Start(t).Client(t), t.TempDir()
+	s := made(t, c, dir)
+	st := cluster.NodeStatus{Node: 1, Assignments: 7, Leads: map[string]map[int32]uint64{"a": {0: 2}}}
+	put(t, c, s.Keys().StatusPage(1, 5), st)
+	put(t, c, s.Keys().StatusPage(1, 0), cluster.NodeStatus{Node: 1, Assignments: 7})
+	put(t, c, s.Keys().Status(1), cluster.NodeStatus{Node: 1, Leads: map[string]map[int32]uint64{strings.Repeat("c", 40_000): {0: 1}}})
+	put(t, c, s.Keys().Status(2), cluster.NodeStatus{Node: 2})
+	for _, from := range []string{"events", "a reload"} {
+		v := s.sees(t, "the statuses", func(v *cluster.View) bool { return len(v.Status) == 2 && v.Source == cluster.SourceEtcd })
+		expect.NoError(t, s.Close())
+		saved, err := os.ReadFile(filepath.Join(dir, "view.json"))
+		expect.NoError(t, err)
+		if s = made(t, c, dir); !reflect.DeepEqual(v.Status[1], st) || v.Frozen != "" || len(saved) > 40_000 {
+			t.Errorf("from %s: the status is %.200v, frozen is %q, and %d bytes were saved", from, v.Status[1], v.Frozen, len(saved))
+		}
+	}
 }
