@@ -18,9 +18,7 @@ import (
 )
 
 const (
-	// When everything is loaded, a request reads pageSize keys, or up to ten times as many while they fit in
-	// pageBytes. etcd counts all remaining keys for each request.
-	pageSize, pageBytes = 2000, 4 << 20
+	pageSize = 2000 // keys a request when everything is loaded
 	// A view with more than largeView assignments rests gatherShare times as long as a batch took.
 	largeView, gatherShare, maxGather = 2000, 10, time.Second
 
@@ -341,8 +339,8 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	items := map[string]item{}
 	var rev int64
 	var seen sighting
-	for from, end, limit := s.keys.base, clientv3.GetPrefixRangeEnd(s.keys.base), pageSize; ; {
-		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(int64(limit))}
+	for from, end := s.keys.base, clientv3.GetPrefixRangeEnd(s.keys.base); ; {
+		opts := []clientv3.OpOption{clientv3.WithRange(end), clientv3.WithLimit(pageSize)}
 		if rev > 0 {
 			opts = append(opts, clientv3.WithRev(rev))
 		}
@@ -357,9 +355,7 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 		} else if resp.Header.ClusterId != seen.etcdID {
 			return 0, fmt.Errorf("%w: two etcd clusters answer", errReload)
 		}
-		size := 0
 		for _, kv := range resp.Kvs {
-			size += len(kv.Key) + len(kv.Value)
 			rel := s.keys.relative(kv.Key)
 			items[rel] = fromKV(kv)
 			if rel == "meta" {
@@ -372,7 +368,6 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 			break
 		}
 		from = string(resp.Kvs[len(resp.Kvs)-1].Key) + "\x00"
-		limit = min(max(pageBytes/(size/len(resp.Kvs)), pageSize), 10*pageSize)
 	}
 	// Nobody else changes what is remembered, but anybody may have frozen it.
 	seen.items, seen.at = items, s.opts.Clock.Now()

@@ -147,6 +147,7 @@ type StatusWriter struct {
 	// written are the pages in etcd, with nil for one whose write has failed; nil: not paged.
 	written  map[int32][]byte
 	pager    pager
+	revision int64       // of the last write
 	copy     *NodeStatus // that is not in status/<node> yet
 	nextCopy time.Time
 }
@@ -256,8 +257,20 @@ func (w *StatusWriter) put(key string, value []byte) clientv3.Op {
 }
 
 func (w *StatusWriter) commit(ctx context.Context, node int32, ops []clientv3.Op) error {
-	if _, err := w.s.txn(ctx, nil, ops, nil); err != nil {
+	resp, err := w.s.txn(ctx, nil, ops, nil)
+	if err != nil {
 		return fmt.Errorf("write the status of node %d: %w", node, err)
 	}
+	w.revision = resp.revision
 	return nil
+}
+
+// LostPages reports whether somebody has deleted a page. Only a new writer puts it back.
+func (w *StatusWriter) LostPages(v *View, node int32) bool {
+	for page, value := range w.written {
+		if _, exists := v.pages[pageKey{node, page}]; !exists && value != nil && v.Revision >= w.revision {
+			return true
+		}
+	}
+	return false
 }

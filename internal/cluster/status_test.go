@@ -50,6 +50,12 @@ func TestLargeStatus(t *testing.T) {
 	if changed := write(); whole < 2e6 || changed > whole/50 {
 		t.Errorf("wrote %d bytes, and %d for two changes", whole, changed)
 	}
+	if w.LostPages(s.View(), 1) {
+		t.Error("a page counts as lost")
+	}
+	_, err := c.Delete(t.Context(), s.Keys().StatusPage(1, 9))
+	expect.NoError(t, err)
+	s.sees(t, "that a page is lost", func(v *cluster.View) bool { return w.LostPages(v, 1) })
 	if err := es.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -62,10 +68,10 @@ func TestCopyOfPagedStatusIsNotSaved(t *testing.T) {
 	c, dir := testetcd.Start(t).Client(t), t.TempDir()
 	s := made(t, c, dir)
 	st := cluster.NodeStatus{Node: 1, Assignments: 7, Leads: map[string]map[int32]uint64{"a": {0: 2}}}
-	put(t, c, s.Keys().StatusPage(1, 5), st)
-	put(t, c, s.Keys().StatusPage(1, 0), cluster.NodeStatus{Node: 1, Assignments: 7})
-	put(t, c, s.Keys().Status(1), cluster.NodeStatus{Node: 1, Leads: map[string]map[int32]uint64{strings.Repeat("c", 40_000): {0: 1}}})
-	put(t, c, s.Keys().Status(2), cluster.NodeStatus{Node: 2})
+	put(t, c, "status-pages/1/5", st)
+	put(t, c, "status-pages/1/0", cluster.NodeStatus{Node: 1, Assignments: 7})
+	put(t, c, "status/1", cluster.NodeStatus{Node: 1, Leads: map[string]map[int32]uint64{strings.Repeat("c", 40_000): {0: 1}}})
+	put(t, c, "status/2", cluster.NodeStatus{Node: 2})
 	for _, from := range []string{"events", "a reload"} {
 		v := s.sees(t, "the statuses", func(v *cluster.View) bool { return len(v.Status) == 2 && v.Source == cluster.SourceEtcd })
 		expect.NoError(t, s.Close())

@@ -171,6 +171,9 @@ func (r *Registrar) look(ctx context.Context, pace *statusPace) time.Duration {
 			pace.by, pace.writes = nil, nil // somebody has overwritten it
 		}
 	}
+	if pace.writer != nil && pace.writer.LostPages(v, r.Self) {
+		pace.by, pace.writes = nil, nil
+	}
 	if pace.writes != session {
 		pace.writer, pace.writes = r.Store.StatusWriter(session.Lease()), session
 	}
