@@ -52,6 +52,8 @@ const (
 	Queues = 7
 	// BrokerSettings has auto.leader.rebalance.enable and producer.id.expiration.ms in etcd.
 	BrokerSettings = 7
+	// Protection has delete.topic.enable and deletion.protection.enable in etcd.
+	Protection = 8
 )
 
 // Node is a node as its level is judged.

@@ -33,7 +33,7 @@ var brokerTable = []Def{
 	{Name: "connections.max.reauth.ms", Type: Long, Default: "0", ReadOnly: true, Doc: "How long a SASL login lasts; 0: no limit (--sasl-max-session)."},
 	{Name: "default.replication.factor", Type: Int, Default: "3", valid: between(1, 9),
 		Doc: "Default replication factor; if unset, three or the number of nodes if lower (--default-replication-factor)."},
-	{Name: "delete.topic.enable", Type: Boolean, Default: "true", ReadOnly: true, Doc: "Whether topics can be deleted."},
+	{Name: DeleteTopicEnable, Type: Boolean, Default: "true", Level: featurelevel.Protection, Doc: "Whether topics can be deleted."},
 	{Name: "follower.replication.throttled.rate", Type: Long, Unset: true, valid: atLeast(0),
 		Doc: "Bytes per second that throttled replicas fetch."},
 	{Name: "group.initial.rebalance.delay.ms", Type: Int, Default: "3000", valid: atLeast(0),

@@ -1,5 +1,7 @@
 package config
 
+import "github.com/raftsman/raftsman/internal/featurelevel"
+
 // Reasons why a configuration has no effect.
 const (
 	inertFlush  = "every record is fsynced on a majority before it is acknowledged"
@@ -19,7 +21,7 @@ func refuseTrue(why string) func(string) string {
 	}
 }
 
-// topicTable is every topic configuration of Kafka 4, and one of ours.
+// topicTable is every topic configuration of Kafka 4, and two of ours.
 var topicTable = []Def{
 	{Name: "cleanup.policy", Type: List, Default: "delete", valid: listOf("compact", "delete"),
 		Doc: "Whether old records are deleted by time and size, compacted to the last record of each key, or both."},
@@ -33,6 +35,8 @@ var topicTable = []Def{
 		Doc: "Level of zstd for compression.type=zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", valid: atLeast(0),
 		Doc: "How long a tombstone stays in a compacted topic."},
+	{Name: DeletionProtection, Type: Boolean, Default: "false", Hidden: true, Level: featurelevel.Protection,
+		Doc: "Whether requests to delete or trim the topic are refused; retention and compaction continue."},
 	{Name: DeadLetterOptIn, Type: Boolean, Default: "false",
 		Doc: "Whether share groups may use the topic as a dead-letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", valid: atLeast(0), Inert: inertFiles,
