@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -65,6 +66,8 @@ func (a *alone) CreatePartitions(_ context.Context, specs []kafka.CreatePartitio
 	}
 	return errs
 }
+
+func (a *alone) MirrorHold(string) (h clientutil.MirrorHold) { return h }
 
 func (a *alone) DescribeConfigs(kafka.ConfigResource) (entries []config.Entry, err error) {
 	for _, name := range config.TopicNames() {

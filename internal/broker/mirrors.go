@@ -2,11 +2,14 @@ package broker
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -25,6 +28,25 @@ func checkUnreserved(v *cluster.View, spec kafka.CreateTopicSpec) error {
 		}
 	}
 	return nil
+}
+
+// MirrorHold implements kafka.Administration.
+func (b *Broker) MirrorHold(topic string) (h clientutil.MirrorHold) {
+	v := b.Store.View()
+	t, exists := v.Topics.Lookup(topic)
+	if t.Mirror.Active() {
+		overrides := v.Mirrors[t.Mirror.Name].Config
+		return clientutil.MirrorHold{Mirror: t.Mirror.Name, Settings: slices.DeleteFunc(slices.Clone(config.TopicNames()), func(name string) bool {
+			_, overridden := overrides[name]
+			return !overridden && !config.Mirrored(name)
+		})}
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.Mirrors)) {
+		if m := v.Mirrors[name]; !exists && !m.Promoted && m.Matches(topic) {
+			return clientutil.MirrorHold{Mirror: name}
+		}
+	}
+	return h
 }
 
 // keepMirrored refuses a change that the topic's mirror would overwrite. If next replaces all settings, it

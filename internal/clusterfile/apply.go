@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
 )
@@ -72,14 +71,13 @@ func (p *Plan) Removals() int {
 	return len(slices.DeleteFunc(p.Changes(), func(c Change) bool { return c.Action != remove }))
 }
 
-// Plan compares a document with the cluster, and changes nothing. With prune, the plan removes the users,
-// ACLs, quotas and group settings that the document's sections lack. What cannot be done is returned as Problems.
-func (c *Cluster) Plan(ctx context.Context, want *Document, prune bool) (*Plan, error) {
-	have, err := c.read(ctx, want, prune)
+// Plan compares a document with the cluster, and changes nothing. What cannot be done is returned as Problems.
+func (c *Cluster) Plan(ctx context.Context, want *Document, opts Options) (*Plan, error) {
+	have, err := c.read(ctx, want, opts.Prune)
 	if err != nil {
 		return nil, err
 	}
-	plan, refused := newPlan(want, have, prune, c.User)
+	plan, refused := newPlan(want, have, opts, c.User)
 	for _, s := range plan.checks() {
 		_, more, err := s.run(ctx, requests{c.Node, true}, checkSize)
 		if err != nil {
@@ -87,24 +85,11 @@ func (c *Cluster) Plan(ctx context.Context, want *Document, prune bool) (*Plan, 
 		}
 		refused = append(refused, more...)
 	}
-	if len(refused) == 0 && !have.unsecured && len(plan.addedACLs)+len(plan.removedACLs)+len(plan.passwords)+len(plan.removedUsers) > 0 {
-		return plan, c.mayChangeAccess(ctx)
+	// The requests for users and ACLs cannot be validated.
+	if len(refused) == 0 && !have.unsecured && !have.mayAlter && len(plan.addedACLs)+len(plan.removedACLs)+len(plan.passwords)+len(plan.removedUsers) > 0 {
+		return plan, fmt.Errorf("check the permission to change users and ACLs: %w", kerr.ClusterAuthorizationFailed)
 	}
 	return plan, refused.err()
-}
-
-// mayChangeAccess stands in for the validation that the requests for users and ACLs lack.
-func (c *Cluster) mayChangeAccess(ctx context.Context) error {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, c.Node)
-	if err == nil && resp.ClusterAuthorizedOperations&(1<<auth.Alter) == 0 {
-		err = kerr.ClusterAuthorizationFailed
-	}
-	if err != nil {
-		return fmt.Errorf("check the permission to change users and ACLs: %w", err)
-	}
-	return nil
 }
 
 // Apply makes the changes, and stops after the first stage that fails. It returns those that the node confirmed.

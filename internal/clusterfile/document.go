@@ -64,15 +64,6 @@ func normal(def *config.Def, value string) string {
 	return config.Entry{Def: def, Value: value}.Normal().Value
 }
 
-// readable returns a value with a unit, if that means exactly the same.
-func readable(name, value string) string {
-	withUnit := config.WithUnit(name, value)
-	if plain, err := config.Plain(name, withUnit); err == nil && plain == value {
-		return withUnit
-	}
-	return value
-}
-
 // Problem is an error or a warning about a line of the file, or about none.
 type Problem struct {
 	Line int

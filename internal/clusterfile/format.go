@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // Format writes the document without passwords. Equal documents give equal bytes.
@@ -55,7 +56,7 @@ func withSettings(entry *yaml.Node, set settings) *yaml.Node {
 	}
 	values := object()
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		put(values, name, value(readable(name, set[name])))
+		put(values, name, value(config.Readable(name, set[name])))
 	}
 	return put(entry, "config", values)
 }
@@ -111,7 +112,7 @@ func formatQuota(e auth.Entity, q quota) *yaml.Node {
 func rateText(name string, rate float64) string {
 	plain := strconv.FormatFloat(rate, 'f', -1, 64)
 	if strings.HasSuffix(name, "_byte_rate") {
-		return readable("bytes", plain)
+		return config.Readable("bytes", plain)
 	}
 	return plain
 }

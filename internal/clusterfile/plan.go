@@ -38,7 +38,7 @@ type alteration = kmsg.IncrementalAlterConfigsRequestResource
 
 // Plan has the changes that make a cluster match a document. See stages for their order.
 type Plan struct {
-	// Losses say which records and offsets the changes may delete.
+	// Losses say what the changes may delete, skip or stop protecting.
 	Losses Problems
 	// Warnings are about anything else.
 	Warnings Problems
@@ -59,23 +59,26 @@ type Plan struct {
 // planner compares without a network or a clock.
 type planner struct {
 	Plan
+	Options
 	want    *Document
 	have    *state
 	next    config.Brokers // have.brokers after the change
-	prune   bool
+	result  Document       // the existing topics and groups, and the ACLs, after the change
 	caller  string
 	refused Problems
 }
 
-func newPlan(want *Document, have *state, prune bool, caller string) (*Plan, Problems) {
-	p := &planner{want: want, have: have, next: have.brokers, prune: prune, caller: caller}
+func newPlan(want *Document, have *state, opts Options, caller string) (*Plan, Problems) {
+	p := &planner{Options: opts, want: want, have: have, next: have.brokers, result: everything(), caller: caller}
+	maps.Copy(p.result.groups, have.groups)
+	maps.Copy(p.result.acls, have.acls)
 	p.Warnings = slices.Clone(want.warnings)
 	p.planCluster()
 	for _, name := range union(want.topics, have.topics, cmp.Compare) {
 		if _, exists := have.topics[name]; exists {
 			p.planTopicSettings(name)
 			p.planTopicSize(name)
-		} else {
+		} else if p.mayCreate(name) {
 			p.planNewTopic(name)
 		}
 		if t, had := want.topics[name], have.topics[name].factor; t.factor == 2 && had != 2 && had != 3 {
@@ -86,6 +89,7 @@ func newPlan(want *Document, have *state, prune bool, caller string) (*Plan, Pro
 		p.planGroup(name)
 	}
 	p.planAccess()
+	p.planLosses()
 	return &p.Plan, p.refused
 }
 
@@ -99,7 +103,7 @@ func union[K comparable, V any](a, b map[K]V, order func(K, K) int) []K {
 func differences(from, to settings) (details []string) {
 	show := func(values settings, name string) string {
 		if value, ok := values[name]; ok {
-			return cmp.Or(readable(name, value), `""`)
+			return cmp.Or(config.Readable(name, value), `""`)
 		}
 		return "unset"
 	}
@@ -130,22 +134,19 @@ func (p *planner) planCluster() {
 	p.next = p.have.brokers.With(config.DynamicDefaultBroker, to)
 	p.cluster = []step[alteration]{{Change{set, "cluster", "", differences(from, to)}, line, alter(kmsg.ConfigResourceTypeBroker, "", from, to)}}
 	p.clusterToCheck = slices.Clone(p.cluster)
-	if loss := offsetsLoss(p.have.brokers, p.next); loss != "" {
-		p.Losses.addf(line, "groups may lose offsets: %s", loss)
-	}
 }
 
 func (p *planner) planGroup(name string) {
 	want, listed := p.want.groups[name]
 	from, to, action := p.have.groups[name].config, want.config, set
-	if !listed && p.prune {
+	if !listed && p.prunes(name) {
 		to, action = settings{}, remove
 	}
 	if to == nil || maps.Equal(from, to) {
 		return
 	}
 	s := step[alteration]{Change{action, "group", name, differences(from, to)}, want.line, alter(kmsg.ConfigResourceTypeGroupConfig, name, from, to)}
-	p.groups = append(p.groups, s)
+	p.groups, p.result.groups[name] = append(p.groups, s), configured{config: to}
 	var whole config.Change
 	for name, value := range to {
 		whole.Ops = append(whole.Ops, config.Op{Name: name, Value: value})

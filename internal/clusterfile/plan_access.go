@@ -23,6 +23,7 @@ func (p *planner) planAccess() {
 		p.refused.addf(slices.Min(slices.Collect(maps.Values(p.want.acls))), "the cluster runs without security, so it has no ACLs: start it with --secure, or remove the section acls")
 	} else if p.want.acls != nil {
 		p.planACLs()
+		p.checkOwnAccess()
 	}
 	for _, entity := range union(p.want.quotas, p.have.quotas, byPath) {
 		p.planQuota(entity)
@@ -30,14 +31,17 @@ func (p *planner) planAccess() {
 }
 
 // protected reports whether pruning a user or its ACLs could lock the operator out.
-func (p *planner) protected(user string) bool { return user == enroll.Admin || user == p.caller }
+func (p *planner) protected(user string) bool {
+	c := p.have.caller
+	return user == enroll.Admin || user == p.caller || c != nil && !c.Super && c.Is(auth.UserPrefix+user)
+}
 
 func (p *planner) planUsers() {
 	for _, name := range union(p.want.users, p.have.users, cmp.Compare) {
 		want, listed := p.want.users[name]
 		s := step[credential]{Change{Kind: "user", Name: name}, want.line, credential{name, want.password}}
 		switch _, exists := p.have.users[name]; {
-		case !listed && p.prune && !p.protected(name):
+		case !listed && p.prunes(name) && !p.protected(name):
 			s.Action = remove
 			p.removedUsers = append(p.removedUsers, s)
 			continue
@@ -64,13 +68,16 @@ func (p *planner) planACLs() {
 		line, listed := p.want.acls[a]
 		switch _, exists := p.have.acls[a]; {
 		case !exists:
+			p.result.acls[a] = line
 			p.addedACLs[a.Permission] = append(p.addedACLs[a.Permission], step[auth.ACL]{Change{create, "acl", a.String(), nil}, line, a})
 		case listed:
-		case !p.prune:
+		case !p.Prune:
 			kept++
+		case !p.prunesACL(a):
 		case p.protected(strings.TrimPrefix(a.Principal, auth.UserPrefix)):
 			p.Warnings.addf(0, "the ACLs of %s are never pruned; raftsman acl delete deletes them", a.Principal)
 		default:
+			delete(p.result.acls, a)
 			p.removedACLs[a.Permission] = append(p.removedACLs[a.Permission], step[auth.ACL]{Change{remove, "acl", a.String(), nil}, 0, a})
 		}
 	}
@@ -79,10 +86,38 @@ func (p *planner) planACLs() {
 	}
 }
 
+// checkOwnAccess refuses a plan that would take the caller's right to finish it. It follows the order of stages.
+func (p *planner) checkOwnAccess() {
+	c, acls := p.have.caller, maps.Clone(p.have.acls)
+	mayAlter := func() bool {
+		return c.Granted(auth.NewPolicy(nil, slices.Collect(maps.Keys(acls)), nil), auth.Alter, auth.Cluster())
+	}
+	if c == nil || !mayAlter() {
+		return
+	}
+	for _, stage := range []struct {
+		acls  []step[auth.ACL]
+		users int
+	}{
+		{acls: p.addedACLs[auth.Deny]}, {users: len(p.removedUsers)}, {acls: p.addedACLs[auth.Allow]},
+		{acls: p.removedACLs[auth.Allow]}, {acls: p.removedACLs[auth.Deny]}, {users: len(p.passwords)},
+	} {
+		if len(stage.acls)+stage.users > 0 && !mayAlter() {
+			p.refused.addf(0, "the file takes alter on the cluster from you (%s) before its last changes, which need it: allow it in the file, or apply the file as another user", c.Principal)
+			return
+		}
+		for _, s := range stage.acls {
+			if acls[s.request] = 0; s.Action == remove {
+				delete(acls, s.request)
+			}
+		}
+	}
+}
+
 func (p *planner) planQuota(entity auth.Entity) {
 	want, listed := p.want.quotas[entity]
 	from, to := p.have.quotas[entity].limits, want.limits
-	if !listed && !p.prune || maps.Equal(from, to) {
+	if !listed && !p.prunesQuota(entity) || maps.Equal(from, to) {
 		return
 	}
 	s := step[kmsg.AlterClientQuotasRequestEntry]{Change: Change{set, "quota", entity.Path(), differences(limitTexts(from), limitTexts(to))}, line: want.line}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
@@ -25,7 +26,7 @@ func stateOf(t *testing.T, text string) *state {
 
 func planOf(t *testing.T, have, want string, prune bool) *Plan {
 	t.Helper()
-	p, refused := newPlan(parse(t, want), stateOf(t, have), prune, "me")
+	p, refused := newPlan(parse(t, want), stateOf(t, have), Options{Prune: prune}, "me")
 	expect.NoError(t, refused.err())
 	return p
 }
@@ -63,8 +64,9 @@ func TestNoStepMixesOldAndNewSettings(t *testing.T) {
 		}
 	}
 	inEffect := func(s *state) string {
-		e := effective{s.brokers, s.topics["t"].config}
-		return e.value("cleanup.policy") + " " + e.value("retention.ms")
+		policy, _ := s.brokers.Topic(s.topics["t"].config, "cleanup.policy")
+		retention, _ := s.brokers.Topic(s.topics["t"].config, "retention.ms")
+		return policy.Value + " " + retention.Value
 	}
 	for _, have := range documents {
 		for _, want := range documents {
@@ -165,6 +167,52 @@ func TestOnlyPruningRemovesQuotasAndGroupSettings(t *testing.T) {
 }
 
 func TestOmissionDoesNotEndTiering(t *testing.T) {
-	_, refused := newPlan(parse(t, withConfigs("", "remote.log.delete.on.disable: true")), stateOf(t, withConfigs("", "remote.storage.enable: true")), false, "")
+	_, refused := newPlan(parse(t, withConfigs("", "remote.log.delete.on.disable: true")), stateOf(t, withConfigs("", "remote.storage.enable: true")), Options{}, "")
 	expect.That(len(refused)).Is(t, 1)
+}
+
+func TestLossesOfGroupsAndReplicas(t *testing.T) {
+	const have = "topics: [{name: t, replication-factor: 3}]\ngroups: [{name: g, config: {errors.deadletterqueue.topic.name: dlq.a}}]"
+	for want, loss := range map[string]string{
+		"groups: [{name: g, config: {share.retry.backoff.ms: 5s}}]": "line 1: group g may drop rejected",
+		"groups: []": "group g may drop rejected",
+		"\ntopics: [{name: t, replication-factor: 1}]": "line 2: topic t may keep fewer copies",
+	} {
+		if got := planOf(t, have, want, true).Losses; !strings.Contains(got.Error(), loss) {
+			t.Errorf("%s: got %q", want, got)
+		}
+	}
+}
+
+func TestPruningIsLimitedToPrefixes(t *testing.T) {
+	const have = `
+users: [{name: a-app}, {name: b-app}]
+groups: [{name: a-g, config: {share.retry.backoff.ms: 1s}}, {name: b-g, config: {share.retry.backoff.ms: 1s}}]
+quotas: [{user: a-app, producer-byte-rate: 1}, {user: b-app, client-id: a-c, producer-byte-rate: 1}, {user: <default>, producer-byte-rate: 1}]
+acls: [{allow: "User:b-app", topic: a-t, operation: read}, {allow: "User:a-app", topic: [b-t, "*"], cluster: true, operation: describe}]`
+	p, refused := newPlan(parse(t, "{users: [], groups: [], quotas: [], acls: []}"), stateOf(t, have), Options{Prune: true, Prefixes: []string{"a-", "k"}}, "")
+	var kinds []string
+	for _, c := range p.Changes() {
+		kinds = append(kinds, c.Kind)
+	}
+	expect.That(refused.err(), kinds, p.removedACLs[auth.Allow][0].request.Name).Is(t, nil, "[group quota user acl]", "a-t")
+}
+
+func TestCallerCanFinishThePlan(t *testing.T) {
+	f := func(principal, want, refusal, loss string) {
+		t.Helper()
+		have := stateOf(t, `acls: [{allow: "`+principal+`", cluster: true, operation: alter}]`)
+		have.caller = &auth.Standing{Caller: auth.Caller{Principal: "User:CN=ci"}}
+		p, refused := newPlan(parse(t, want), have, Options{Prune: true}, "")
+		for _, c := range [][2]string{{refused.Error(), refusal}, {p.Losses.Error(), loss}} {
+			if !strings.Contains(c[0], c[1]) || c[1] == "" && c[0] != "" {
+				t.Errorf("got %q, want %q", c[0], c[1])
+			}
+		}
+	}
+	const newUser = "\nusers: [{name: new}]"
+	f("User:CN=ci", "acls: []"+newUser, "", "")
+	f("User:*", "acls: []", "", "lose your own access")
+	f("User:*", "acls: []"+newUser, "takes alter on the cluster", "lose your own access")
+	f("User:CN=ci", `acls: [{deny: "User:*", cluster: true, operation: alter}]`+newUser, "takes alter on the cluster", "lose your own access")
 }

@@ -33,10 +33,10 @@ func (p *planner) planTopicSettings(name string) {
 	from, to, line := p.have.topics[name].config, p.want.topics[name].config, p.want.topics[name].line
 	if to == nil {
 		to, line = from, p.want.cluster.line
+	} else {
+		to = p.leaveToMirror(name, to)
 	}
-	for _, loss := range recordLosses(effective{p.have.brokers, from}, effective{p.next, to}) {
-		p.Losses.addf(line, "topic %s may lose records: %s", name, loss)
-	}
+	p.result.topics[name] = topic{configured: configured{config: to}, factor: p.have.topics[name].factor}
 	if config.Tiered(from) && p.cluster != nil {
 		p.checkTieredDefaults(name, from, to)
 	}
@@ -75,7 +75,9 @@ func (p *planner) planTopicSize(name string) {
 	change := func(what string, from, to int) Change {
 		return Change{set, "topic", name, []string{fmt.Sprintf("%s: %d -> %d", what, from, to)}}
 	}
-	if to.partitions > from.partitions {
+	if mirror := p.have.mirrored[name].Mirror; to.partitions > from.partitions && mirror != "" {
+		p.Warnings.addf(to.line, "topic %s keeps %d partitions, until mirror %s finds more at the source", name, from.partitions, mirror)
+	} else if to.partitions > from.partitions {
 		request := kmsg.CreatePartitionsRequestTopic{Topic: name, Count: int32(to.partitions)}
 		p.grown = append(p.grown, step[kmsg.CreatePartitionsRequestTopic]{change("partitions", from.partitions, to.partitions), to.line, request})
 		p.Warnings.addf(to.line, "topic %s gets more partitions, so its keys may map to other ones", name)
@@ -87,6 +89,7 @@ func (p *planner) planTopicSize(name string) {
 	case to.factor == 2 && from.factor == 3: // as after a creation with --raise-two-replicas
 		p.Warnings.addf(to.line, "topic %s keeps three replicas, because two would not survive the loss of a node; raftsman topic set lowers it anyway", name)
 	default:
+		p.result.topics[name] = topic{configured: p.result.topics[name].configured, factor: to.factor}
 		request := alter(kmsg.ConfigResourceTypeTopic, name, nil, settings{config.ReplicationFactor: strconv.Itoa(to.factor)})
 		p.factors = append(p.factors, step[alteration]{change("replication-factor", from.factor, to.factor), to.line, request})
 		p.Warnings.addf(to.line, "topic %s goes from %d to %d replicas in the background; raftsman ops list shows the progress", name, from.factor, to.factor)
@@ -103,7 +106,7 @@ func (p *planner) planNewTopic(name string) {
 		change.Details = append(change.Details, fmt.Sprint("replication-factor: ", t.factor))
 	}
 	for _, setting := range slices.Sorted(maps.Keys(t.config)) {
-		change.Details = append(change.Details, setting+": "+readable(setting, t.config[setting]))
+		change.Details = append(change.Details, setting+": "+config.Readable(setting, t.config[setting]))
 	}
 	request := kmsg.CreateTopicsRequestTopic{
 		Topic: name, NumPartitions: int32(cmp.Or(t.partitions, p.nextDefault("num.partitions"))),

@@ -13,13 +13,14 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // Cluster is a connection to one node, so that each request sees the changes of those before it.
 type Cluster struct {
 	Node   kmsg.Requestor
 	NodeID int32
-	// User is the caller's name, if it logs in with a password.
+	// User is the caller's name, if it logs in with a password. Nodes of earlier releases do not tell it.
 	User string
 	// LogIn tries a password on a new connection. It may be called concurrently.
 	LogIn func(ctx context.Context, user, password, mechanism string) error
@@ -28,17 +29,16 @@ type Cluster struct {
 // state is what a plan needs to know of a cluster.
 type state struct {
 	Document
-	brokers   config.Brokers  // the node's layers, as far as the described resources inherit from them
-	unsecured bool            // it has neither ACLs nor logins
-	outdated  map[string]bool // the users whose password is not the document's
+	brokers   config.Brokers                   // the node's layers, as far as the described resources inherit from them
+	mirrored  map[string]clientutil.MirrorHold // also for the document's topics that do not exist
+	unsecured bool                             // it has neither ACLs nor logins
+	outdated  map[string]bool                  // the users whose password is not the document's
+	caller    *auth.Standing                   // nil if it is unknown
+	mayAlter  bool                             // the caller may change users and ACLs
 }
 
 func newState() *state {
-	s := &state{Document: everything(), outdated: map[string]bool{}}
-	for _, source := range []config.Source{config.DynamicBroker, config.DynamicDefaultBroker, config.StaticBroker} {
-		s.brokers = append(s.brokers, config.Layer{Source: source, Values: map[string]string{}})
-	}
-	return s
+	return &state{Document: everything(), brokers: losses.NewBrokers(), mirrored: map[string]clientutil.MirrorHold{}, outdated: map[string]bool{}}
 }
 
 // everything returns a document that has all sections, without entries.
@@ -83,51 +83,23 @@ func (c *Cluster) read(ctx context.Context, want *Document, allGroups bool) (*st
 	return s, nil
 }
 
-type description = kmsg.DescribeConfigsResponseResource
+type description = losses.Description
 
 // describe passes on the settings of each resource, and adds what they inherit to the state's layers.
 func (c *Cluster) describe(ctx context.Context, s *state, kind kmsg.ConfigResourceType, names []string, each func(*description)) error {
-	for some := range slices.Chunk(names, batchSize) {
-		req := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
-		clientutil.AskForFactor(&req)
-		for _, name := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+	return losses.Read(ctx, c.Node, s.brokers, kind, names, func(r *description) error {
+		if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
+			return fmt.Errorf("%q: %w", r.ResourceName, err)
 		}
-		resp, err := req.RequestWith(ctx, c.Node)
-		if err != nil {
-			return err
-		}
-		for _, r := range resp.Resources {
-			if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
-				return fmt.Errorf("%q: %w", r.ResourceName, err)
-			}
-			s.inherit(&r)
-			each(&r)
-		}
-	}
-	return nil
+		each(r)
+		return nil
+	})
 }
 
-func (s *state) inherit(r *description) {
-	for _, setting := range r.Configs {
-		for _, synonym := range setting.ConfigSynonyms {
-			for _, layer := range s.brokers {
-				if layer.Source == config.Source(synonym.Source) && synonym.Value != nil {
-					layer.Values[synonym.Name] = *synonym.Value
-				}
-			}
-		}
-	}
-}
-
-// own returns the settings from one source. It leaves out those of a later version.
+// own returns the settings from one source that a document manages.
 func own(r *description, source config.Source, find func(string) (*config.Def, bool)) settings {
-	set := settings{}
-	for _, s := range r.Configs {
-		if def, known := find(s.Name); known && config.Source(s.Source) == source && s.Value != nil && managed(s.Name) {
-			set[s.Name] = normal(def, *s.Value)
-		}
-	}
+	set := losses.Own(r, source, find)
+	maps.DeleteFunc(set, func(name, _ string) bool { return !managed(name) })
 	return set
 }
 
@@ -160,7 +132,15 @@ func (c *Cluster) readTopics(ctx context.Context, s *state, want *Document) erro
 		}
 		s.topics[*t.Topic] = found
 	}
+	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(want.topics)), func(name string) bool { _, exists := s.topics[name]; return exists })
+	if err := losses.Read(ctx, c.Node, losses.NewBrokers(), kmsg.ConfigResourceTypeTopic, missing, func(r *description) error {
+		s.mirrored[r.ResourceName] = clientutil.MirrorHoldOf(r)
+		return nil
+	}); err != nil {
+		return err
+	}
 	return c.describe(ctx, s, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(s.topics)), func(r *description) {
+		s.mirrored[r.ResourceName] = clientutil.MirrorHoldOf(r)
 		t := s.topics[r.ResourceName]
 		if factor, ok := clientutil.FactorOf(r); ok {
 			t.factor = factor

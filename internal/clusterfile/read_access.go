@@ -22,6 +22,16 @@ func (c *Cluster) readACLs(ctx context.Context, s *state) error {
 	for _, a := range acls {
 		s.acls[a] = 0
 	}
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	clientutil.AskForStanding(req)
+	resp, err := req.RequestWith(ctx, c.Node)
+	if err == nil {
+		s.caller, s.mayAlter = clientutil.StandingOf(resp), resp.ClusterAuthorizedOperations&(1<<auth.Alter) != 0
+	}
 	return err
 }
 

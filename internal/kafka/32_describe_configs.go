@@ -38,6 +38,9 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 			err = denied
 		} else if err == nil {
 			entries, err = s.backend.DescribeConfigs(resource)
+			if resource.Type == ConfigTopic && clientutil.AsksForMirror(req) {
+				s.backend.MirrorHold(resource.Name).AddTo(&rr)
+			}
 		}
 		s.unexpected(x, r.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)

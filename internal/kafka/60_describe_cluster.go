@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // DescribeCluster (key 60), versions 0-2
@@ -45,6 +47,7 @@ func (s *Server) describeCluster(_ context.Context, x *exchange, req *kmsg.Descr
 			resp.Brokers = append(resp.Brokers, rb)
 		}
 	}
+	clientutil.TellStanding(req, resp, s.opts.Gate.Standing(x.caller))
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = x.clusterOperations()
 	}

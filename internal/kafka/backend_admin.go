@@ -25,6 +25,8 @@ type Administration interface {
 
 	// DescribeConfigs returns a resource's configurations, ordered by name.
 	DescribeConfigs(r ConfigResource) ([]config.Entry, error)
+	// MirrorHold says what a mirror decides about a topic, which need not exist.
+	MirrorHold(topic string) clientutil.MirrorHold
 	// AlterConfigs changes configurations, each resource's wholly or not at all.
 	AlterConfigs(ctx context.Context, changes []ConfigChange, validateOnly bool) []error
 

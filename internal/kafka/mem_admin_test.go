@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -145,6 +146,8 @@ func (b *memBackend) CreatePartitions(_ context.Context, specs []CreatePartition
 	}
 	return errs
 }
+
+func (b *memBackend) MirrorHold(string) (h clientutil.MirrorHold) { return h }
 
 func (b *memBackend) DescribeConfigs(r ConfigResource) (entries []config.Entry, err error) {
 	b.mu.Lock()

@@ -147,6 +147,11 @@ func (g *Gate) Super(c *auth.Caller) bool {
 	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.ContainsFunc(g.opts.SuperUsers, c.Is)
 }
 
+// Standing returns what a caller may learn about itself.
+func (g *Gate) Standing(c *auth.Caller) auth.Standing {
+	return auth.Standing{Caller: auth.Caller{Principal: c.Principal, Alias: c.Alias, Host: c.Host}, Super: g.Super(c), AllowUnnamed: g != nil && g.opts.AllowUnnamed}
+}
+
 // Granted reports what the ACLs say, also in report-only mode. It records nothing.
 func (g *Gate) Granted(c *auth.Caller, op auth.Operation, r auth.Resource) bool {
 	switch {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,7 @@ import (
 type apply struct {
 	connection
 	files   []string
-	prune   bool
+	opts    clusterfile.Options
 	confirm cmdutil.Confirmation
 	format  output.Format
 
@@ -43,7 +44,7 @@ func NewApply() *cobra.Command {
 		Short: "Make topics, settings, users, ACLs and quotas match a YAML file",
 		Long: `Checks the whole file, and then creates and changes what it lists. A config is complete:
 a setting that it lacks is unset. Everything else stays, unless you give --prune. No topic
-is ever deleted. Before a change that may delete records, the command warns, and at a
+is ever deleted. Before a change that may lose something, the command warns, and at a
 terminal it asks. It is safe to repeat. Each section of the file is optional:
 
   cluster:
@@ -66,7 +67,9 @@ See docs/operations/apply.md.`,
 	f := cmd.Flags()
 	f.StringArrayVarP(&a.files, "file", "f", nil, "the YAML file; - is standard input")
 	f.BoolVar(&a.result.DryRun, "dry-run", false, "show the difference, and change nothing")
-	f.BoolVar(&a.prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks")
+	f.BoolVar(&a.opts.Prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks")
+	f.StringArrayVar(&a.opts.Prefixes, "prune-prefix", nil, "limit --prune to users, groups, quotas and the ACLs of resources whose names begin with this; may be repeated")
+	f.BoolVar(&a.opts.SkipMirrored, "skip-mirrored", false, "for a standby: do not create the topics that a mirror selects")
 	a.bind(cmd)
 	a.confirm.Bind(cmd)
 	a.format.Bind(cmd)
@@ -76,6 +79,9 @@ See docs/operations/apply.md.`,
 func (a *apply) run(cmd *cobra.Command, args []string) error {
 	if a.files = append(a.files, args...); len(a.files) != 1 {
 		return exitcode.Invalid(errors.New("give one file with -f; see raftsman apply --help"))
+	}
+	if len(a.opts.Prefixes) > 0 && (!a.opts.Prune || slices.Contains(a.opts.Prefixes, "")) {
+		return exitcode.Invalid(errors.New("--prune-prefix needs --prune, and a prefix that is not empty"))
 	}
 	name, want, err := readDocument(a.files[0], cmd.InOrStdin())
 	if err != nil {
@@ -97,7 +103,7 @@ func (a *apply) run(cmd *cobra.Command, args []string) error {
 }
 
 func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *clusterfile.Document) error {
-	plan, err := c.Plan(cmd.Context(), want, a.prune)
+	plan, err := c.Plan(cmd.Context(), want, a.opts)
 	if err != nil {
 		return err
 	}

@@ -15,18 +15,21 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // configAltered is what the set and unset commands show.
 type configAltered struct {
-	Config  map[string]*string `json:"config"`  // null: unset
-	Altered bool               `json:"altered"` // false: it was only validated
+	Config   map[string]*string `json:"config"`  // null: unset
+	Altered  bool               `json:"altered"` // false: it was only validated
+	Warnings []string           `json:"warnings,omitempty"`
 }
 
 func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, error), cmd *cobra.Command) *cobra.Command {
-	validateOnly := cmd.Flags().Bool("dry-run", false, "validate the request and change nothing")
+	validateOnly := cmd.Flags().Bool("dry-run", false, "validate the request, show what it may lose, and change nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		resource, settings := c.resource(args)
 		if len(settings) == 0 {
@@ -48,14 +51,24 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 			} else if _, err := c.locate(ctx, cmd, adm, resource.Name); err != nil {
 				return err
 			}
+			warnings := warnOfLosses(ctx, cmd, client, resource, values)
 			if err := resource.Alter(ctx, client, values, *validateOnly); err != nil {
 				return fmt.Errorf("change the settings: %w", err)
 			}
-			result := configAltered{values, !*validateOnly}
+			result := configAltered{values, !*validateOnly, warnings}
 			return output.Render(cmd, c.format, result, result.table)
 		})
 	}
 	return c.bind(cmd)
+}
+
+// warnOfLosses prints what a change may lose, and returns it.
+func warnOfLosses(ctx context.Context, cmd *cobra.Command, client *kgo.Client, of clientutil.ConfigResource, values map[string]*string) []string {
+	warnings := losses.Preview(ctx, client, of, values)
+	for _, text := range warnings {
+		output.Warnf(cmd.ErrOrStderr(), "%s", text)
+	}
+	return warnings
 }
 
 // parseAssignments reads NAME=VALUE arguments, or one NAME VALUE as rpk takes it.

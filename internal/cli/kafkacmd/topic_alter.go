@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -64,8 +65,19 @@ operation continues and the exit code is 5.` + choiceHelp,
 			if err != nil {
 				return err
 			}
+			values := map[string]*string{}
+			for _, c := range changes {
+				values[c.Name] = c.Value
+			}
+			if factor > 0 {
+				values[config.ReplicationFactor] = new(fmt.Sprint(factor))
+			}
 			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (topicAltered, error) {
-				altered := topicAltered{call.name, !check}
+				altered := topicAltered{Name: call.name, Altered: !check}
+				if len(values) > 0 {
+					topic := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: call.name}
+					altered.Warnings = warnOfLosses(ctx, cmd, call.client, topic, values)
+				}
 				err := clientutil.AlterTopicConfig(ctx, call.adm, call.name, changes, check)
 				if err == nil && partitions > 0 {
 					err = call.topics.Grow(ctx, call.name, partitions, check)
@@ -92,7 +104,7 @@ operation continues and the exit code is 5.` + choiceHelp,
 	f.Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
 	f.Int16VarP(&factor, "replication-factor", "r", 0, "the new number of replicas of each partition")
 	f.DurationVar(&timeout, "timeout", cmdutil.AdminTimeout, "how long to wait for each topic's new replication factor; 0: no limit")
-	f.BoolVar(&check, "dry-run", false, "validate the request and change nothing")
+	f.BoolVar(&check, "dry-run", false, "validate the request, show what it may lose, and change nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))
 	choice.bind(cmd, &kafka)
@@ -112,8 +124,9 @@ func nearSetting(settings []string) (hint string) {
 
 // topicAltered is what topic set shows.
 type topicAltered struct {
-	Name    string `json:"name"`
-	Altered bool   `json:"altered"` // false: it was only checked
+	Name     string   `json:"name"`
+	Altered  bool     `json:"altered"` // false: it was only checked
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (a topicAltered) table(w io.Writer) {

@@ -114,6 +114,7 @@ func topicsText(names []string) string {
 type topicCall struct {
 	name   string
 	adm    *kadm.Client
+	client *kgo.Client
 	topics clientutil.Topics
 	asked  *topicRequests
 }
@@ -128,7 +129,7 @@ func eachTopic[R interface{ table(io.Writer) }](cmd *cobra.Command, kafka *cmdut
 		for i, name := range names {
 			asked.sent.Store(0)
 			ctx, cancel := context.WithTimeout(cmd.Context(), cmdutil.AdminTimeout)
-			result, err := change(ctx, topicCall{name, adm, clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}, &asked})
+			result, err := change(ctx, topicCall{name, adm, client, clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}, &asked})
 			late := ctx.Err() != nil
 			cancel()
 			if failed = errors.Join(failed, err); err == nil {

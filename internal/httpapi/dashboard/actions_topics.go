@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -57,19 +59,33 @@ func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 	})
 }
 
-func alterTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
+// alterRequest can ask for a preview, which validates the change and has its warnings.
+type alterRequest struct {
+	topicRequest
+	DryRun bool `json:"dry_run"`
+}
+
+type alterResponse struct {
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
 	if err := in.plain(); err != nil {
 		return nil, err
 	}
-	changes := clientutil.ConfigChanges(in.Config)
-	if in.Replication != 0 {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: config.ReplicationFactor, Value: new(strconv.Itoa(int(in.Replication)))})
+	values := map[string]*string{}
+	if maps.Copy(values, in.Config); in.Replication != 0 {
+		values[config.ReplicationFactor] = new(strconv.Itoa(int(in.Replication)))
 	}
-	return nil, c.asViewer(func(adm *kadm.Client, client *kgo.Client) error {
-		if err := clientutil.AlterTopicConfig(ctx, adm, in.Topic, changes, false); err != nil || in.Partitions == 0 {
+	out := new(alterResponse)
+	return out, c.asViewer(func(adm *kadm.Client, client *kgo.Client) error {
+		if len(values) > 0 {
+			out.Warnings = losses.Preview(ctx, client, clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: in.Topic}, values)
+		}
+		if err := clientutil.AlterTopicConfig(ctx, adm, in.Topic, clientutil.ConfigChanges(values), in.DryRun); err != nil || in.Partitions == 0 {
 			return err
 		}
-		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, false)
+		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, in.DryRun)
 	})
 }
 

@@ -13,6 +13,9 @@ const (
 	GroupHeartbeatInterval = "consumer.heartbeat.interval.ms"
 )
 
+// OffsetsRetention is a broker configuration.
+const OffsetsRetention = "offsets.retention.minutes"
+
 // MaxGroupName bounds a group's name where it becomes a key in etcd.
 const MaxGroupName = 1024
 

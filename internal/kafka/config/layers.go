@@ -161,6 +161,16 @@ var synonymNames = func() map[string][]string {
 	return all
 }()
 
+// IsTopicDefault reports whether topics inherit a broker configuration.
+func IsTopicDefault(name string) bool {
+	for _, list := range synonymNames {
+		if slices.Contains(list, name) {
+			return true
+		}
+	}
+	return false
+}
+
 func names(list []Synonym) []string {
 	names := make([]string, len(list))
 	for i, s := range list {

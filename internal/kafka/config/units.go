@@ -69,6 +69,15 @@ func WithUnit(name, value string) string {
 	return ""
 }
 
+// Readable returns a value with a unit, if that means exactly the same.
+func Readable(name, value string) string {
+	withUnit := WithUnit(name, value)
+	if plain, err := Plain(name, withUnit); err == nil && plain == value {
+		return withUnit
+	}
+	return value
+}
+
 // TopicHint suggests the topic setting that an unknown name may stand for, as the end of a message.
 func TopicHint(name string) string {
 	if near := suggest.NearestName(name, topicNames); near != "" && near != name {

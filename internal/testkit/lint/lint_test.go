@@ -41,7 +41,7 @@ var layers = [][]string{
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
 	{"internal/cluster/seed", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
-	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group"},
+	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group", "internal/losses"},
 	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers", "internal/replica/partition/remote", "internal/storage/objstore"},
 	{"internal/storage/lineage", "internal/auth/access"},

@@ -27,6 +27,20 @@ func postToConsole(t *testing.T, c *Cluster, path, body string) *http.Response {
 	return resp
 }
 
+func TestDashboardPreviewsASetting(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 1, nil)
+	c.create(t, kadm.NewClient(c.Client()), "t", 1)
+	const loss = "[topic t may lose records: retention.ms goes from 7d to 1d]"
+	for _, step := range [][2]string{{"true", loss}, {"false", loss}, {"true", "[]"}} {
+		var got struct{ Warnings []string }
+		mustSucceed(t, json.NewDecoder(postToConsole(t, c, "alter-topic", `{"topic":"t","config":{"retention.ms":"1d"},"dry_run":`+step[0]+`}`).Body).Decode(&got))
+		if fmt.Sprint(got.Warnings) != step[1] {
+			t.Errorf("dry_run %s: got %q, want %s", step[0], got.Warnings, step[1])
+		}
+	}
+}
+
 func TestDashboardTailOfWideTopic(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, nil)

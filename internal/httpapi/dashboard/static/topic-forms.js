@@ -1,4 +1,4 @@
-import { h, href, link, put } from "./dom.js";
+import { h, href, link, put, text } from "./dom.js";
 import { store } from "./store.js";
 import { Table } from "./table.js";
 import { action, area, ask, field, get, go, input, pairs, post, select } from "./forms.js";
@@ -71,22 +71,44 @@ export const moveAction = ({ topic, partition, replicas }) => action("Move", () 
   });
 }, "Move " + topic + "/" + partition);
 
+/**
+ * Edits one setting. A change that may lose something is saved only after its warnings were shown.
+ * @param {string} topic
+ * @param {{name: string, doc: string, value: string, with_unit?: string, own: boolean}} s
+ * @param {() => Promise<void>} saved
+ */
+function editSetting(topic, s, saved) {
+  const warnings = h("div", { role: "alert" });
+  let shown = "";
+  ask("Change " + s.name, "Save", [
+    h("p", { class: "dim" }, s.doc), field("Value", input("value", { value: s.with_unit || s.value }), "Sizes and times take units."),
+    s.own && h("label", { class: "check" }, h("input", { type: "checkbox", name: "reset" }), " Reset it to the default"), warnings,
+  ], async (v, button) => {
+    const change = { topic, config: { [s.name]: v.reset ? null : v.value } };
+    /** @type {string[]} */
+    const found = (await post("alter-topic", { ...change, dry_run: true })).warnings || [];
+    if (found.length && found.join() !== shown) {
+      shown = found.join();
+      put(warnings, shown, () => found.map((line) => h("p", { class: "problem" }, "Warning: " + line + ".")));
+      text(button, "Save anyway");
+      return true;
+    }
+    await post("alter-topic", change);
+    await saved();
+    return false;
+  });
+}
+
 // settings is a card with all of a topic's settings; refresh reads them again.
 export function settings(topic) {
-  const note = h("div"), edit = (s) => ask("Change " + s.name, "Save", [
-    h("p", { class: "dim" }, s.doc), field("Value", input("value", { value: s.with_unit || s.value }), "Sizes and times take units."),
-    s.own && h("label", { class: "check" }, h("input", { type: "checkbox", name: "reset" }), " Reset it to the default"),
-  ], async (v) => {
-    await post("alter-topic", { topic, config: { [s.name]: v.reset ? null : v.value } });
-    await refresh();
-  });
+  const note = h("div");
   const table = new Table({
     caption: "Settings", key: (s) => s.name, filter: (s) => s.name, sort: [2, true], empty: " ",
     columns: [
       { title: "Setting", main: true, value: (s) => s.name },
       { title: "Value", value: (s) => s.with_unit || s.value },
       { title: "From", wide: true, value: (s) => (s.own ? "this topic" : "default"), show: (s) => h("span", { class: s.own ? "badge info" : "dim" }, s.own ? "this topic" : "default") },
-      { title: "Change", num: true, value: (s) => s.value + s.own, show: (s) => action("Edit", () => edit(s), "Edit " + s.name) },
+      { title: "Change", num: true, value: (s) => s.value + s.own, show: (s) => action("Edit", () => editSetting(topic, s, refresh), "Edit " + s.name) },
     ],
   });
   async function refresh() {

@@ -1,0 +1,167 @@
+// Package losses says what a change of settings would delete, skip or stop protecting. Between is the only
+// place with such rules: apply, the config commands, the console, promotions and switches show its result.
+//
+// Between is pure. Preview and Read get its input from a cluster, with the Kafka protocol.
+package losses
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// Settings are those that are set for one topic or group. A topic's have config.ReplicationFactor, if it is known.
+type Settings = map[string]string
+
+// State is the part of a cluster's settings that a change concerns.
+type State struct {
+	Brokers config.Brokers
+	// The name "" stands for all topics or groups that have no settings of their own.
+	Topics, Groups map[string]Settings
+	// Caller makes the change. It is nil if it is unknown, or the ACLs do not change.
+	Caller *auth.Standing
+	ACLs   []auth.ACL
+}
+
+// Between returns what is lost if one state replaces another. A topic or group that after lacks has no settings.
+func Between(before, after State) []Loss {
+	all := settingLosses(before, after)
+	// One node's own settings must not hide what happens on the others.
+	before.Brokers, after.Brokers = before.Brokers.With(config.DynamicBroker, nil), after.Brokers.With(config.DynamicBroker, nil)
+	seen := make(map[Loss]bool, len(all))
+	for _, l := range all {
+		seen[l] = true
+	}
+	others := slices.DeleteFunc(settingLosses(before, after), func(l Loss) bool { return seen[l] })
+	return slices.Concat(all, others, accessLosses(before, after))
+}
+
+func settingLosses(before, after State) []Loss {
+	all := clusterLosses(before.Brokers, after.Brokers)
+	for _, name := range slices.Sorted(maps.Keys(before.Topics)) {
+		all = append(all, topicLosses(name, effective{before.Brokers, before.Topics[name]}, effective{after.Brokers, after.Topics[name]})...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.Groups)) {
+		all = append(all, groupLosses(name, effective{before.Brokers, before.Groups[name]}, effective{after.Brokers, after.Groups[name]})...)
+	}
+	return all
+}
+
+func clusterLosses(before, after config.Brokers) (all []Loss) {
+	check := func(kind Kind, effect, setting string, loses func(from, to string) bool) {
+		from, _ := before.Broker(setting)
+		if to, _ := after.Broker(setting); loses(from.Value, to.Value) {
+			all = append(all, Loss{Kind: kind, effect: effect, Setting: setting, From: from.Value, To: to.Value})
+		}
+	}
+	check(Offsets, "groups may lose offsets", config.OffsetsRetention, shorter)
+	check(Protection, "topics can be deleted", config.DeleteTopicEnable, turnedOn)
+	return all
+}
+
+// effective is a resource's own settings with those that it inherits.
+type effective struct {
+	brokers config.Brokers
+	own     Settings
+}
+
+func (e effective) ofTopic(name string) string {
+	if entry, known := e.brokers.Topic(e.own, name); known {
+		return entry.Value
+	}
+	return e.own[name]
+}
+
+func (e effective) does(policy string) bool {
+	return slices.Contains(config.Items(e.ofTopic("cleanup.policy")), policy)
+}
+
+func topicLosses(topic string, before, after effective) (all []Loss) {
+	check := func(kind Kind, effect, setting string, loses func(from, to string) bool) {
+		if from, to := before.ofTopic(setting), after.ofTopic(setting); loses(from, to) {
+			all = append(all, Loss{kind, Topic, topic, effect, setting, from, to})
+		}
+	}
+	const deletes = "may lose records"
+	if after.does("delete") {
+		limited := shorter("-1", after.ofTopic("retention.ms")) || shorter("-1", after.ofTopic("retention.bytes"))
+		check(Records, deletes, "cleanup.policy", func(string, string) bool { return limited && !before.does("delete") })
+		check(Records, deletes, "retention.ms", shorter)
+		check(Records, deletes, "retention.bytes", shorter)
+	}
+	if after.does("compact") {
+		check(Records, deletes, "cleanup.policy", func(string, string) bool { return !before.does("compact") })
+		check(Records, deletes, "delete.retention.ms", shorter)
+		check(Records, deletes, "min.compaction.lag.ms", shorter)
+	}
+	check(Records, deletes, config.RemoteStorage, turnedOff)
+	if config.Tiered(before.own) && config.Tiered(after.own) {
+		check(Copies, "may have new records only on the nodes' disks", "remote.log.copy.disable", turnedOn)
+	}
+	check(Copies, "may keep fewer copies", config.ReplicationFactor, func(from, to string) bool { return from != "" && to != "" && shorter(from, to) })
+	check(Copies, "may acknowledge records with fewer copies", "min.insync.replicas", func(from, to string) bool {
+		replicas := config.Number(cmp.Or(after.own[config.ReplicationFactor], before.own[config.ReplicationFactor]))
+		return max(config.Number(to), replicas/2+1) < min(config.Number(from), cmp.Or(replicas, config.Number(from))) // a majority always has them
+	})
+	check(Protection, "can be deleted and trimmed", config.DeletionProtection, turnedOff)
+	return all
+}
+
+func groupLosses(group string, before, after effective) (all []Loss) {
+	from, to := before.brokers.ShareSettings(before.own), after.brokers.ShareSettings(after.own)
+	add := func(kind Kind, effect, setting, from, to string) {
+		all = append(all, Loss{kind, Group, group, effect, setting, from, to})
+	}
+	switch {
+	case from.DeadLetterTopic != "" && to.DeadLetterTopic == "":
+		add(DeadLetters, "may drop rejected and failing jobs, also those that wait to become dead letters", config.DeadLetterTopic, from.DeadLetterTopic, "")
+	case from.DeadLetterTopic != "" && from.CopyRecords && !to.CopyRecords:
+		add(DeadLetters, "may lose the keys and values of dead letters", config.DeadLetterCopy, "true", "false")
+	case to.DeadLetterTopic == "" && to.DeliveryLimit < from.DeliveryLimit:
+		add(Jobs, "may drop failing jobs sooner", config.ShareDeliveryLimit, strconv.Itoa(int(from.DeliveryLimit)), strconv.Itoa(int(to.DeliveryLimit)))
+	}
+	if !to.Earliest && (from.Earliest || to.ResetAge < from.ResetAge) {
+		add(Jobs, "may skip the jobs that a topic has before the group first reads it", config.ShareOffsetReset,
+			before.brokers.Group(before.own, config.ShareOffsetReset).Value, after.brokers.Group(after.own, config.ShareOffsetReset).Value)
+	}
+	return all
+}
+
+// accessLosses tries the resources that some ACL names, because no decision about another can change.
+func accessLosses(before, after State) (all []Loss) {
+	if before.Caller == nil {
+		return nil
+	}
+	from, to := auth.NewPolicy(nil, before.ACLs, nil), auth.NewPolicy(nil, after.ACLs, nil)
+	tried := map[auth.Resource]bool{}
+	for _, a := range slices.SortedFunc(slices.Values(slices.Concat(before.ACLs, after.ACLs)), auth.ACL.Compare) {
+		r := auth.Resource{Type: a.Type, Name: a.Name}
+		if a.Type == auth.ClusterType {
+			r = auth.Cluster()
+		}
+		if tried[r] {
+			continue
+		}
+		tried[r] = true
+		lost := slices.DeleteFunc(r.Type.Operations(), func(op auth.Operation) bool {
+			return !before.Caller.Granted(from, op, r) || before.Caller.Granted(to, op, r)
+		})
+		if len(lost) > 0 {
+			all = append(all, lostAccess(before.Caller.Principal, lost, r))
+		}
+	}
+	return all
+}
+
+// shorter compares two limits. A negative one is no limit.
+func shorter(before, after string) bool {
+	from, to := config.Number(before), config.Number(after)
+	return to >= 0 && (from < 0 || to < from)
+}
+
+func turnedOff(before, after string) bool { return config.Bool(before) && !config.Bool(after) }
+func turnedOn(before, after string) bool  { return turnedOff(after, before) }
