@@ -75,6 +75,10 @@ func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirro
 	for i, e := range m.Loss {
 		m.Loss[i] = visibleLoss(e, hidden, may)
 	}
+	m.SettingsLoss = slices.Clone(all.SettingsLoss)
+	for i, e := range m.SettingsLoss {
+		m.SettingsLoss[i] = visibleLoss(e, hidden, may)
+	}
 	m.SourceError = maskNames(m.SourceError, hidden)
 	return m
 }

@@ -239,6 +239,12 @@ var (
 		What:   "the source removed $AMOUNT before mirror $MIRROR could copy them, in $PARTITIONS",
 		Remedy: "consumers here never get those records; keep the source's retention longer than the mirror's lag and outages",
 	})
+	// The standby's own readers look the same after a switch there and back, so this is no fault.
+	MirrorLeftBehind = row(Kind{
+		Name: "mirror-consumer-left-behind", Severity: info, Scoped: true,
+		What:   "group $GROUP is in use on this former primary, and its commits do not reach the source of mirror $MIRROR",
+		Remedy: "restart its consumers with the primary's addresses, where they repeat what they have processed here; if it is meant to read here, delete the group on the primary",
+	})
 	MirrorLossStuck = MirrorIncomplete.timed(slow, 0)
 )
 

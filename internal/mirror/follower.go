@@ -43,11 +43,13 @@ type follower struct {
 	changedAt time.Time      // when the mirror's key last changed
 	pausedAt  time.Time      // of the last round in a pause
 	behind    []report.Group // see groupsBehind
+	brokers   source.Brokers
 
 	// term.mu guards these.
 	observed   observation
 	freshUntil time.Time
-	readAt     time.Time // of observed.Reading
+	readAt     time.Time       // of observed.Reading
+	settings   *sourceSettings // nil before the first reading
 	meter      meter
 	opened     map[string]int64 // see openedIn
 }
@@ -137,6 +139,9 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 	}
 	if r.compared {
 		r.result.Reading, f.readAt = r.reading(), time.Now()
+		if err == nil {
+			f.settings = &sourceSettings{r.source, f.brokers.Values, f.offsets.ShareSettings()}
+		}
 		r.result.Reading.Interval = (time.Since(began) + rest).Seconds()
 	} else if last := f.observed.Reading; last != nil {
 		r.result.Reading = new(*last)
@@ -180,6 +185,9 @@ func (r *round) advance(ctx context.Context) (err error) {
 		r.result.Ends, r.result.Waiting = r.listEnds(ctx), []string{"the mirror is paused"}
 		r.report(r.planner().lateTopics(r.source)...)
 		return nil
+	}
+	if !r.mirror.Switching() { // clients wait
+		r.brokers.Read(ctx, r.client, r.source)
 	}
 	r.reverse(ctx)
 	r.syncTopics(ctx)

@@ -61,7 +61,7 @@ func TestSwitchReplacesGroups(t *testing.T) {
 	b.awaitGroups("reset=2 deleted=2")
 	a.setGroups(1, "reset")
 	a.must(a.admin.DeleteGroups(t.Context(), "deleted", "deleted-share"))
-	b.status("a", `"ahead"`)
+	b.awaitGroups("reset=1 deleted=-1 reader=1")
 	d.run("", "<nil>")
 	d.swap()
 	b.must(nil, b.hasGroups("reset=1 deleted=-1 reader=1"))

@@ -88,6 +88,11 @@ func (r *healthRound) checkMirror(m report.Mirror) {
 	if m.Late > 0 {
 		add(jobs.MirrorLate, "", m.Late)
 	}
+	for _, g := range m.Groups {
+		if g.LeftBehind {
+			*r = append(*r, jobs.Problem{Kind: *jobs.MirrorLeftBehind, Subjects: jobs.Subjects{Mirror: m.Name, Group: g.Name}})
+		}
+	}
 	sourceError, others := controllerErrors(m)
 	if sourceError != "" {
 		add(jobs.MirrorUnreachable, sourceError, 0)

@@ -106,11 +106,20 @@ func (t *term) measure(ctx context.Context) {
 	}
 }
 
-func (t *term) observation(mirror string) (o observation) {
+func (t *term) observation(mirror string) observation {
+	o, settings := t.lastRound(mirror)
+	if settings != nil {
+		v := t.opts.Store.View()
+		o.SettingsLoss = t.plannerOf(v, mirror, v.Mirrors[mirror]).settingsLoss(settings)
+	}
+	return o
+}
+
+func (t *term) lastRound(mirror string) (o observation, settings *sourceSettings) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if f := t.followers[mirror]; f != nil {
-		o = f.observed
+		o, settings = f.observed, f.settings
 		o.Fresh = o.SourceError == "" && time.Now().Before(f.freshUntil)
 		if o.Reading != nil {
 			o.Reading = new(*o.Reading)
@@ -118,5 +127,5 @@ func (t *term) observation(mirror string) (o observation) {
 		}
 		o.Rate, o.Gain = f.meter.rates()
 	}
-	return o
+	return o, settings
 }

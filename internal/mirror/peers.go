@@ -99,7 +99,7 @@ func (s *Service) localProgress(mirror string) progress {
 		id := v.Topics.Get(r.Topic).ID
 		if p, ok := s.opts.Replicas.Get(peers.PartitionID{TopicID: id, Index: r.Partition}); ok {
 			if now := p.Mirror().Progress(); r.End <= now.Offsets.HighWatermark && (now.Promoted || r.State != report.Promoted) {
-				r.Refusing = p.Mirror().RefusesForGood()
+				r.Refusing, r.Bytes = p.Mirror().RefusesForGood(), p.Size()+p.Tier().State().Bytes()
 				led[id] = append(led[id], r)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
@@ -128,6 +129,9 @@ func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]
 	maps.Copy(next, local.Config)
 	maps.DeleteFunc(next, func(name, _ string) bool { return config.Mirrored(name) })
 	maps.Copy(next, t.Config)
+	if _, set := next[config.DeletionProtection]; !set && config.Bool(t.Skipped[config.DeletionProtection]) && p.view.Level.Level >= featurelevel.Protection {
+		next[config.DeletionProtection] = "true" // a value here stays, so that the copy of a deleted topic can be deleted too
+	}
 	maps.Copy(next, p.mirror.Config)
 	warn := func(code, format string, args ...any) {
 		found = append(found, finding(report.Warning, code, t.Name, format, args...))

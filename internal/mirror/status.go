@@ -23,6 +23,8 @@ type observation struct {
 	GroupsRead  bool             `json:"groups_read,omitempty"`
 	Findings    []report.Finding `json:"findings,omitempty"`
 	Reading     *loss.Reading    `json:"reading,omitempty"` // an earlier release sends none
+	// SettingsLoss is nil while the source's settings are unknown.
+	SettingsLoss []settingLoss `json:"settings_loss"`
 	// Ends are the last known ones of paused, promoting and promoted topics.
 	Ends  source.Ends `json:"ends,omitempty"`
 	Fresh bool        `json:"fresh,omitempty"` // the source has just reported Ends
@@ -145,7 +147,9 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 	case o.Gain > 0 && !m.Paused:
 		r.SecondsLeft = new(float64(*r.Lag) / o.Gain)
 	}
-	r.Loss = statusLoss(v, r, local, o)
+	if r.Loss, r.SettingsLoss = statusLoss(v, r, local, o), weigh(o.SettingsLoss, local, o); m.Promoted || m.Sealing() {
+		r.SettingsLoss = report.Loss{}
+	}
 	return r
 }
 

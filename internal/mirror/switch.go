@@ -121,7 +121,7 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 	slices.Sort(site.Topics)
 	err := firstError(s.CheckNodes(ctx, site.Mirror))
 	if err == nil {
-		site.Readable, err = s.readable(ctx, v, name, site.Mirror)
+		err = s.tryReverse(ctx, v, name, &site)
 	}
 	if err != nil {
 		site.Obstacle = explainTimeout(err, site.Mirror).Error()
@@ -129,13 +129,14 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 	return site, nil
 }
 
-// readable lists the topics that a mirror's user sees. It fails if the user cannot copy one, or the ACLs.
-func (s *Service) readable(ctx context.Context, v *cluster.View, name string, m cluster.Mirror) (names []string, _ error) {
+// tryReverse adds what the reverse mirror's user sees to a site. It fails if the user cannot copy a topic, or the ACLs.
+func (s *Service) tryReverse(ctx context.Context, v *cluster.View, name string, site *switchover.Site) error {
 	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	m := site.Mirror
 	client, err := s.connect(ctx, m)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer client.Close()
 	c, err := source.Describe(ctx, client, m)
@@ -143,15 +144,19 @@ func (s *Service) readable(ctx context.Context, v *cluster.View, name string, m 
 		err = source.CheckRead(ctx, client, m)
 	}
 	for _, t := range c.Topics {
-		if names = append(names, t.Name); t.Err != nil {
+		if site.Readable = append(site.Readable, t.Name); t.Err != nil {
 			err = fmt.Errorf("topic %s: %w", t.Name, t.Err)
 		}
 	}
-	if err != nil || !m.ACLs {
-		return names, err
+	if err == nil && m.ACLs {
+		var found []report.Finding
+		found, err = acls.Check(ctx, client, v, name, m)
+		err = cmp.Or(err, firstError(found))
 	}
-	found, err := acls.Check(ctx, client, v, name, m)
-	return names, cmp.Or(err, firstError(found))
+	if err == nil {
+		site.SettingsLoss = followingLoss(ctx, client, v, s.opts.Replicas.Configs(v), c)
+	}
+	return err
 }
 
 func firstError(found []report.Finding) error {

@@ -71,7 +71,7 @@ func (d *drill) driver(killAt switchover.Step) (context.Context, *switchover.Dri
 	d.killAt = killAt
 	return ctx, &switchover.Driver{
 		Target: drillSide{d, d.standby}, Source: drillSide{d, d.primary}, Name: "a", ReverseName: "a",
-		Define: func(*cluster.Mirror) {}, Approve: func([]string) error { return nil }, Waiting: func(string) {}, Passed: func(string) {},
+		Accept: func(report.Loss) error { return nil }, Define: func(*cluster.Mirror) {}, Approve: func([]string) error { return nil }, Waiting: func(string) {}, Passed: func(string) {},
 	}
 }
 

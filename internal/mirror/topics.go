@@ -28,7 +28,11 @@ func (r *round) syncTopics(ctx context.Context) {
 
 func (r *round) planner() planner {
 	r.view = r.opts.Store.View()
-	return planner{r.view, r.name, r.mirror, r.opts.Replicas.Configs(r.view), sync.OnceValue(r.view.StoreAgreed)}
+	return r.plannerOf(r.view, r.name, r.mirror)
+}
+
+func (s *Service) plannerOf(v *cluster.View, name string, m cluster.Mirror) planner {
+	return planner{v, name, m, s.opts.Replicas.Configs(v), sync.OnceValue(v.StoreAgreed)}
 }
 
 // create validates topics as a client's CreateTopics would, and writes them as the controller.

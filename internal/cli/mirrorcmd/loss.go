@@ -29,6 +29,18 @@ func (n *nodes) withPartitions(cmd *cobra.Command, name string) (m report.Mirror
 	return m, err
 }
 
+// failoverSummary adds what the settings would lose to the lossSummary.
+func failoverSummary(m report.Mirror) string {
+	const deleted = "what the settings here delete or skip"
+	switch {
+	case len(m.SettingsLoss.Lasting()) == 0:
+		return lossSummary(m.Loss)
+	case len(m.Loss) == 0:
+		return deleted
+	}
+	return lossSummary(m.Loss) + ", " + deleted
+}
+
 // lossSummary adds up each kind.
 func lossSummary(l report.Loss) string {
 	counts := map[report.LossKind]int64{}

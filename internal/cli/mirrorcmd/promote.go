@@ -29,12 +29,14 @@ type promotion struct {
 	name    string
 	wish    cluster.Promotion
 	timeout time.Duration
+	accept  acceptance
 	confirm cmdutil.Confirmation
 	to      nodes
 	format  output.Format
 
 	findings []report.Finding // the last ones while the promotion waited
 	sealed   []report.Topic   // before the promotion
+	joined   bool             // a promotion was already waiting
 }
 
 // outcome adds up the topics that a promotion selects.
@@ -64,6 +66,7 @@ func newPromote() *cobra.Command {
 Until then, raftsman mirror resume cancels the promotion; afterwards it is final. Returns
 when all partitions are writable. Clients must be restarted with this cluster's address.
 A promotion does not stop writes to the source: revoke the permission there.
+If settings here would delete what the source keeps, it is refused without --accept-loss.
 
 --force does not wait for the source, and lists what is lost: records, topics, group offsets,
 share groups' settings and ACLs. Open transactions are aborted, and transactions across
@@ -89,6 +92,7 @@ interruption.`,
 	f.StringSliceVar(&p.wish.Topics, "topics", nil, "promote only these names or patterns, with commas (default: all)")
 	f.BoolVar(&p.wish.Force, "force", false, "do not wait for the source, and accept the loss of what was not copied")
 	f.DurationVar(&p.timeout, "timeout", 0, "how long to wait; 0: no limit. A timeout does not cancel the promotion")
+	p.accept.bind(cmd)
 	p.confirm.Bind(cmd)
 	p.to.Bind(cmd)
 	p.format.Bind(cmd)
@@ -98,6 +102,11 @@ interruption.`,
 func (p *promotion) run(cmd *cobra.Command) error {
 	m, before, err := p.look(cmd)
 	if err != nil {
+		return err
+	}
+	// Repeating the command only waits for what has been requested.
+	p.joined, p.accept.given = m.State == promoting, p.accept.given || p.wish.Force || !before.refusing
+	if err := p.checkSettings(cmd, m); err != nil {
 		return err
 	}
 	p.sealed = slices.DeleteFunc(m.Topics, func(t report.Topic) bool { return t.State != string(report.Sealed) || !p.selects(t.Name) })
@@ -148,7 +157,10 @@ func (p *promotion) await(cmd *cobra.Command) (now outcome, err error) {
 	var m report.Mirror
 	until := func(reached func() bool) error {
 		return cmdutil.Retry(cmd, func() (err error) {
-			switch m, now, err = p.look(cmd); {
+			if m, now, err = p.look(cmd); err == nil && m.State == promoting {
+				err = p.recheckSettings(cmd, m)
+			}
+			switch {
 			case err != nil || reached():
 				return err
 			case !now.refusing || m.State == promoting:

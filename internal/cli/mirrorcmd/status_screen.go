@@ -45,7 +45,7 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 			abortedTable(w, abortedIn(known))
 		}
 		groupTable(w, m.Groups)
-		lossTable(w, m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), shownProblems)
+		lossTable(w, append(m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), m.SettingsLoss...), shownProblems)
 		problemLines(w, m, known, report.Halted, fmt.Sprintf("if the cause cannot be removed, save, empty and copy it again with raftsman mirror recopy %s --save DIR, or keep what it has with raftsman mirror promote %[1]s --topics TOPIC --force, which makes it writable on both clusters", m.Name))
 		problemLines(w, m, known, report.Stalled, "remove the cause; copying continues by itself")
 		if len(m.Findings) > 0 {
@@ -78,7 +78,7 @@ func summaryLines(w io.Writer, m report.Mirror) {
 		}
 		output.Cells(w, "rate", rate)
 		output.Cells(w, "time left", seconds(m.SecondsLeft))
-		output.Cells(w, "failover loses", lossSummary(m.Loss))
+		output.Cells(w, "failover loses", failoverSummary(m))
 	}
 	groups := make(map[report.GroupState]int)
 	for _, g := range m.Groups {

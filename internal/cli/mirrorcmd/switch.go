@@ -28,6 +28,7 @@ type switching struct {
 	reverseName string
 	cancel      bool
 	timeout     time.Duration
+	accept      acceptance
 	confirm     cmdutil.Confirmation
 	to          nodes
 	format      output.Format
@@ -40,7 +41,8 @@ func newSwitch() *cobra.Command {
 		Short: "Make this standby the primary, and its source the standby",
 		Long: `Stops writes at the source, promotes this cluster without a loss, and lets the source follow
 it without copying again. Both must be raftsman clusters, and you need Alter on both.
-Clients must be restarted with this cluster's addresses.
+Clients must be restarted with this cluster's addresses. If settings here would delete what
+the source keeps, it is refused without --accept-loss.
 
 If the command ends early, both clusters may be read-only. Run it again to continue, or with
 --cancel to make the source writable again. After a forced promotion, it makes the returned
@@ -64,6 +66,7 @@ Exit codes: 0 done; 1 a cluster does not respond; 2 usage; 3 refused; 4 cancelle
 	f.StringArrayVar(&s.reverse.config, "reverse-config", nil, "override a setting of the source's topics, NAME=VALUE; may be repeated")
 	f.BoolVar(&s.cancel, "cancel", false, "undo an unfinished switch, unless this cluster is already promoted")
 	f.DurationVar(&s.timeout, "timeout", 0, "how long to wait; 0: no limit. A timeout does not cancel the switch")
+	s.accept.bind(cmd)
 	s.confirm.Bind(cmd)
 	s.to.Bind(cmd)
 	s.format.Bind(cmd)
@@ -100,6 +103,9 @@ func (s *switching) run(cmd *cobra.Command, name string) error {
 	if shown.End(); err != nil {
 		return switchFailure(cmd, d, err)
 	}
+	for _, group := range res.LeftBehind {
+		output.Warnf(cmd.ErrOrStderr(), "group %q is still in use on the former primary, and its commits do not reach this cluster: restart its consumers with this cluster's addresses", group)
+	}
 	if err := output.Render(cmd, s.format, res, func(w io.Writer) { switchTable(w, res) }); err != nil || res.Halted+res.Sealed == 0 {
 		return err
 	}
@@ -127,6 +133,7 @@ func (s *switching) driver(cmd *cobra.Command, name string) (*switchover.Driver,
 	return &switchover.Driver{
 		Target: side{"this cluster", cmd, &s.to.HTTPFlags}, Source: side{theSource, atSource, flags},
 		Name: name, ReverseName: s.reverseName, Define: u.Apply,
+		Accept: func(lost report.Loss) error { return s.accept.check(cmd, lost) },
 		Approve: func(topics []string) error {
 			return s.confirm.Confirm(cmd, fmt.Sprintf("Stop writes to %s at the source of mirror %s?", output.Plural(len(topics), "topic", "topics"), name))
 		},

@@ -125,7 +125,17 @@ func TestGroupsFollow(t *testing.T) {
 	must(t, producer.EndTransaction(ctx, kgo.TryCommit))
 	want("eos", report.GroupReady, "", 9)
 	want("moved", report.GroupMoved, "lower than at the source", 3)
-	want("reset", report.GroupAhead, "", 3)
+	want("reset", report.GroupReady, "", 1)
+
+	// A client's own offset is neither lowered nor deleted.
+	must(t, here.CommitAllOffsets(ctx, "reset", kadm.Offsets{"a": {0: {Topic: "a", At: 4, LeaderEpoch: -1, Metadata: "\xff"}}}))
+	want("reset", report.GroupAhead, "", 4)
+	_, err = there.DeleteGroups(ctx, "reset", "beyond")
+	must(t, err)
+	testwait.True(t, "the deletion", func() bool { got, err := here.FetchOffsets(ctx, "beyond"); return err == nil && len(got) == 0 })
+	if got, err := here.FetchOffsets(ctx, "reset"); err != nil || got["a"][0].At != 4 {
+		t.Fatalf("the group has %v: %v", got, err)
+	}
 	checkShareGroups(t, source, standby)
 }
 
@@ -166,7 +176,7 @@ func checkShareGroups(t *testing.T, source, standby *testcluster.Cluster) {
 	set("rewound", 1)
 	set("queue", 5)
 	want("queue", report.GroupReady, "", 5)
-	want("rewound", report.GroupAhead, "", 3)
+	want("rewound", report.GroupReady, "", 1)
 	want("working", report.GroupMoved, "lower than at the source", 3)
 	moved := clientutil.ConfigResource{Type: queue.Type, Name: "working"}
 	must(t, moved.Alter(ctx, there, limit, false))

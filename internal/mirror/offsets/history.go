@@ -74,7 +74,7 @@ func (f *Follower) remember(r *round) {
 			h.usedThere = h.usedThere || ok && now.offset != was.offset
 		}
 		// Below generation 1, the offsets that a mirror stored at feature level 6 look like a client's.
-		g.overrules = r.replaces() && (h.usedThere || !r.reversed)
+		g.overrules = r.switched() && (h.usedThere || !r.reversed)
 		h.source, next[name], r.groups[name] = g.offsets, h, g
 	}
 	f.groups = next

@@ -19,6 +19,7 @@ import (
 type leftover struct {
 	local  holdings
 	denied time.Time // when the source last refused to describe it
+	used   bool      // it has had members here, which need not have committed
 }
 
 // removeLeftovers says why some may remain that a later round can remove. Groups with members keep theirs.
@@ -36,7 +37,7 @@ func (f *Follower) removeLeftovers(ctx context.Context, adm *kadm.Client, r *rou
 		if len(c.Offsets) == 0 {
 			continue
 		}
-		if f.now().Sub(l.denied).Abs() >= refusalPause {
+		if f.now().Sub(l.denied).Abs() >= refusalPause && (!l.used || r.switched()) {
 			switch failed := confirmAbsent(ctx, adm, c); {
 			case failed == nil:
 				msg.Commits = append(msg.Commits, c)
@@ -54,7 +55,7 @@ func (f *Follower) removeLeftovers(ctx context.Context, adm *kadm.Client, r *rou
 	outcomes := f.deliver(ctx, msg)
 	for _, c := range msg.Commits {
 		o := outcomeOf(outcomes, c)
-		f.leftovers[string(c.Group)] = leftover{local: c.after(o, true)}
+		f.leftovers[string(c.Group)] = leftover{local: c.after(o, true), used: o.InUse}
 		if o.Code != 0 && o.Code != kerr.PolicyViolation.Code { // dead letters that wait here are kept
 			r.retry, err = r.retry || c.surprised(o), fmt.Errorf("group %s: %s", c.Group, explain(o.Code))
 		}

@@ -13,10 +13,10 @@
 //	status.go     what operators see of a group
 //	service.go    brings offsets to their coordinators, which apply group.MirrorCommit
 //
-// A Follower has no durable state, and its messages may be repeated, or come from a former controller. A plain
-// mirror only raises offsets. In a switch and after a reversal they are replaced, so a message then names the
-// offsets that it expects, the topics' generations and the revision of the mirror's key. A share group's
-// finished offsets are replaced by a plain mirror too, but only a redrive lowers its start.
+// A Follower has no durable state, and its messages may be repeated, or come from a former controller. Offsets
+// are replaced in both directions, so a message names the offsets that it expects, the topics' generations and
+// the revision of the mirror's key. One that a client here has set is lowered only in a switch and after a
+// reversal. Below featurelevel.Switches, offsets only rise.
 package offsets
 
 import (

@@ -176,6 +176,18 @@ func (f *Follower) CompareSettings(v *cluster.View, brokers config.Brokers) (all
 	return all
 }
 
+// ShareSettings returns the last known settings in effect for the source's share groups that have offsets, and
+// that are not used here yet.
+func (f *Follower) ShareSettings() map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for name, s := range f.settings {
+		if s.started && !s.moved {
+			all[name] = s.Effective
+		}
+	}
+	return all
+}
+
 // shareNames are the settings that have an effect on share groups.
 var shareNames = slices.DeleteFunc(config.GroupNames(), func(name string) bool {
 	def, _ := config.Group(name)

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
@@ -84,8 +85,12 @@ type round struct {
 
 type leadership struct{ node, epoch int32 }
 
-// replaces reports whether the source's offsets replace the local ones. Otherwise they only raise them.
-func (r *round) replaces() bool { return r.switching || r.reversed }
+// replaces reports whether the source's offsets replace those that no client here has set. Otherwise they only
+// raise them, because the coordinators do not record who has set an offset.
+func (r *round) replaces() bool { return r.switched() || r.view.Level.Level >= featurelevel.Switches }
+
+// switched reports whether the source decides even about groups that are used here.
+func (r *round) switched() bool { return r.switching || r.reversed }
 
 func (r *round) reachable(p partition) bool {
 	return r.leaders[p] >= 0 && r.silent[r.leaders[p]] == nil

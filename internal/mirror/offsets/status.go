@@ -37,7 +37,7 @@ func (r *round) finished(p partition, at position, start int64) share.Finished {
 
 func (r *round) compare(c commit, o outcome) (d comparison) {
 	overrules := r.groups[string(c.Group)].overrules
-	d.stored, d.moved = c.after(o, r.replaces()), o.InUse && !r.replaces()
+	d.stored, d.moved = c.after(o, r.replaces()), o.InUse && !r.switched()
 	offsets := r.groups[string(c.Group)].offsets
 	for _, p := range slices.SortedFunc(maps.Keys(offsets), partition.compare) {
 		want := offsets[p].offset
@@ -58,7 +58,7 @@ func (r *round) compare(c commit, o outcome) (d comparison) {
 			if d.behind = append(d.behind, p); at.offset < 0 {
 				d.absent = append(d.absent, p)
 			}
-		case higher && r.replaces() && (!at.own || overrules && !o.InUse):
+		case higher && r.replaces() && (!at.own && (r.switched() || !o.InUse) || overrules && !o.InUse):
 			d.excess = append(d.excess, p)
 		case offsets[p].finished != "" && (!higher || offsets[p].reopens) && !at.own && !o.InUse && at.sum != r.finished(p, offsets[p], want).Sum():
 			d.behind = append(d.behind, p)
@@ -76,6 +76,7 @@ func (r *round) status(c commit, o outcome, d comparison, obstacle string) (g re
 	g = report.Group{Name: string(c.Group), Share: c.Share, State: report.GroupWaiting}
 	hasMembers := r.groups[g.Name].hasMembers
 	missing = slices.Concat(d.behind, d.excess, d.unstable)
+	g.LeftBehind = r.reversed && !r.switching && len(o.Stored) == len(c.Offsets) && (o.InUse || len(d.ahead) > 0)
 	switch {
 	case o.InUse && len(o.Stored) < len(c.Offsets):
 		g.Reason = "a group of another type has its name here: delete that group"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
@@ -15,7 +16,7 @@ func TestGroupStatus(t *testing.T) {
 	want := int64(5) // at the source
 	f := func(sent int64, o *outcome, state report.GroupState, reason string, missing int) {
 		t.Helper()
-		r := &round{running: map[partition]ends{in: upTo(unknown)}, halted: map[partition]bool{in: halted},
+		r := &round{view: new(cluster.View), running: map[partition]ends{in: upTo(unknown)}, halted: map[partition]bool{in: halted},
 			groups: map[string]sourceGroup{"g": {hasMembers: members, offsets: map[partition]position{in: {offset: want, unstable: unstable}}}}}
 		outcomes := map[string]outcome{}
 		if o != nil {

@@ -26,6 +26,9 @@ type Mirror struct {
 	GroupsUnknown bool `json:"groups_unknown,omitempty"`
 
 	Loss Loss `json:"loss"`
+	// SettingsLoss is what the settings here would delete, skip or stop protecting after a promotion, although it
+	// was copied. Its kinds are those of package losses. It is nil while the source's settings are unknown.
+	SettingsLoss Loss `json:"settings_loss"`
 }
 
 // Switch has the fields of cluster.Switch that show its progress.
@@ -75,6 +78,8 @@ type Group struct {
 	Behind []string `json:"behind,omitempty"`
 	// BehindSeconds is the age of the stored offsets while the group is behind.
 	BehindSeconds float64 `json:"behind_seconds,omitempty"`
+	// LeftBehind says that clients use the group on a former primary, although the new primary has it too.
+	LeftBehind bool `json:"left_behind,omitempty"`
 }
 
 // GroupState compares a group's local offsets with those at the source.

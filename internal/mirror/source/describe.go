@@ -31,6 +31,7 @@ var ErrTooOld = errors.New("the source cannot be fetched by topic id: upgrade it
 type Cluster struct {
 	ID     string
 	Topics []Topic // sorted by name
+	broker string  // the id of one that was running
 }
 
 // Topic is a topic at the source.
@@ -38,6 +39,7 @@ type Topic struct {
 	Name       string
 	ID         string // a UUID
 	Partitions int32
+	Replicas   int // of the partition with the fewest, because one that moves has more
 	// Config has the effective values of the settings that are copied.
 	Config map[string]string
 	// Skipped has the topic's own settings that are not copied, and values that are invalid here.
@@ -83,7 +85,9 @@ func list(ctx context.Context, client *kgo.Client, m cluster.Mirror, topics []km
 	if resp.ClusterID == nil || *resp.ClusterID == "" {
 		return c, errors.New("the source reports no cluster id")
 	}
-	c.ID = *resp.ClusterID
+	if c.ID = *resp.ClusterID; len(resp.Brokers) > 0 {
+		c.broker = fmt.Sprint(resp.Brokers[0].NodeID)
+	}
 	for _, t := range resp.Topics {
 		if t.Topic == nil || t.IsInternal || !m.Matches(*t.Topic) {
 			continue
@@ -91,6 +95,11 @@ func list(ctx context.Context, client *kgo.Client, m cluster.Mirror, topics []km
 		topic := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), Partitions: int32(len(t.Partitions)), Err: kerr.ErrorForCode(t.ErrorCode)}
 		if topic.Err == nil && t.TopicID == uuid.Nil {
 			topic.Err = ErrTooOld
+		}
+		for i, p := range t.Partitions {
+			if i == 0 || len(p.Replicas) < topic.Replicas {
+				topic.Replicas = len(p.Replicas)
+			}
 		}
 		c.Topics = append(c.Topics, topic)
 	}

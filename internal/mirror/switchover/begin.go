@@ -95,6 +95,9 @@ func (d *Driver) awaitReady(ctx context.Context) (cluster.Mirror, error) {
 		if checked, err = d.Source.Switch(ctx, d.ReverseName, d.sealing(Check, "new", def)); err == nil {
 			err = d.ready(ctx, checked)
 		}
+		if errors.As(err, new(Refusal)) {
+			return err
+		}
 		if waited := time.Since(began); err != nil && (waited >= readyWithin || waited >= reachableWithin && checked.Obstacle != "") {
 			return refusef("%w; this run has changed nothing", err)
 		}
@@ -119,16 +122,29 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 		return fmt.Errorf("the reverse mirror's user may not describe topic %s on this cluster", topic)
 	}
 	if target.Mirror.Promoted {
-		return nil
+		return d.accept(source.SettingsLoss)
 	}
 	if topic := firstMissing(source.Topics, target.Topics); topic != "" {
 		return fmt.Errorf("the source's topic %s has no copy here: see raftsman mirror status %s, and check that the mirror's user may describe it", topic, d.Name)
 	}
 	m, err := d.Target.Status(ctx, d.Name)
-	if lasting := m.Loss.Lasting(); err == nil && len(lasting) > 0 {
+	if err = cmp.Or(err, d.accept(m.SettingsLoss)); err != nil {
+		return err
+	}
+	if lasting := m.Loss.Lasting(); len(lasting) > 0 {
 		return fmt.Errorf("the standby is not ready: %s", strings.Join(lasting, "; "))
 	}
-	return cmp.Or(err, hiddenSettings(m.Findings, source, target))
+	if m.SettingsLoss == nil {
+		d.Passed("an earlier release does not compare the clusters' settings: check that no retention is shorter here")
+	}
+	return hiddenSettings(m.Findings, source, target)
+}
+
+func (d *Driver) accept(lost report.Loss) error {
+	if err := d.Accept(lost); err != nil {
+		return Refusal{err}
+	}
+	return nil
 }
 
 // hiddenSettings fails for a share group's setting that the mirror's user cannot read, and the target lacks.

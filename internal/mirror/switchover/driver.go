@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
-const minPause, maxPause = 50 * time.Millisecond, time.Second
+const minPause, maxPause, groupsWithin = 50 * time.Millisecond, time.Second, 5 * time.Second
 
 // ErrCancelled ends a Run whose switch somebody else has cancelled.
 var ErrCancelled = Refusal{errors.New("the switch was cancelled on this cluster; unless that was done with --cancel, the source stays sealed: run the command again, with or without --cancel")}
@@ -40,6 +40,8 @@ type Driver struct {
 	ReverseName    string // default: that of the last switch, or Name with "-reverse"
 	// Define changes the reverse mirror, which begins with the settings that it had at the last switch.
 	Define func(*cluster.Mirror)
+	// Accept gets what the target's settings would lose. It may be called repeatedly, and an error refuses the switch.
+	Accept func(report.Loss) error
 	// Approve is called before topics are sealed.
 	Approve func(topics []string) error
 	// Waiting says what the driver waits for, and Passed what it has achieved.
@@ -63,6 +65,8 @@ type Result struct {
 	// Halted counts the former primary's partitions that have diverged, and Sealed those without a counterpart.
 	Halted int `json:"halted"`
 	Sealed int `json:"sealed"`
+	// LeftBehind has the groups that clients still use on the former primary.
+	LeftBehind []string `json:"left_behind,omitempty"`
 }
 
 // Run begins or continues the switch, until the former primary follows or ctx ends.
@@ -77,8 +81,31 @@ func (d *Driver) Run(ctx context.Context) (res Result, err error) {
 		}
 	}
 	d.writable = true
-	err = d.retry(ctx, func() error { return d.following(ctx, &res) })
+	if err = d.retry(ctx, func() error { return d.following(ctx, &res) }); err == nil {
+		res.LeftBehind = d.leftBehind(ctx)
+	}
 	return res, err
+}
+
+// leftBehind waits briefly for the former primary to compare its groups. Its health reports them too.
+func (d *Driver) leftBehind(ctx context.Context) (groups []string) {
+	ctx, cancel := context.WithTimeout(ctx, groupsWithin)
+	defer cancel()
+	var m report.Mirror
+	if err := d.retry(ctx, func() (err error) {
+		if m, err = d.Source.Status(ctx, d.ReverseName); err == nil && m.GroupsUnknown {
+			err = errors.New("the former primary has not compared its groups yet")
+		}
+		return err
+	}); err != nil {
+		d.Passed("it is unknown whether consumers are left on the former primary: see raftsman cluster health there")
+	}
+	for _, g := range m.Groups {
+		if g.LeftBehind {
+			groups = append(groups, g.Name)
+		}
+	}
+	return groups
 }
 
 func (d *Driver) exchange(ctx context.Context, res *Result) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
 // A Step is what a Request asks for.
@@ -69,6 +70,8 @@ type Site struct {
 	Readable []string `json:"readable,omitempty"`
 	// ShareSettings has the sorted names of each share group's own settings.
 	ShareSettings map[string][]string `json:"share_settings,omitempty"`
+	// SettingsLoss says, after Check, what the source's topics would lose with the target's present settings.
+	SettingsLoss report.Loss `json:"settings_loss,omitempty"`
 	// Obstacle says why a new switch should not begin.
 	Obstacle string `json:"obstacle,omitempty"`
 }

@@ -15,7 +15,8 @@ import { topicLink } from "./topics.js";
  * @typedef {{kind: string, message: string, seconds?: number, lasting?: boolean, stuck?: boolean}} Lost
  * @typedef {Summary & {from: string[], patterns: string[] | null, exclude?: string[], source_error?: string, waiting?: string[],
  *   offsets_per_second: number | null, seconds_left: number | null, topics: (Summary & {partitions?: Partition[]})[] | null,
- *   groups: Group[] | null, findings: Finding[] | null, loss?: Lost[], switch?: {state: string, peer: string}}} Mirror
+ *   groups: Group[] | null, findings: Finding[] | null, loss?: Lost[], settings_loss?: Lost[] | null,
+ *   switch?: {state: string, peer: string}}} Mirror
  */
 /**
  * @template Row
@@ -80,15 +81,21 @@ function lossBadge(e) {
 }
 
 /**
+ * What is not copied, and what the settings here would delete.
+ * @param {Mirror} m
+ */
+const allLoss = (m) => [...(m.loss || []), ...(m.settings_loss || []).filter((e) => e.lasting)];
+
+/**
  * The worst entry of each kind.
  * @param {Mirror} m
  */
-const lossKinds = (m) => [...new Set(m.loss?.map((e) => e.kind))].flatMap((kind) => m.loss?.find((e) => e.kind === kind) || []);
+const lossKinds = (m) => [...new Set(allLoss(m).map((e) => e.kind))].flatMap((kind) => allLoss(m).find((e) => e.kind === kind) || []);
 
 /** @param {Mirror} m */
 function lossSummary(m) {
   if (copiesNothing(m) || !m.loss) return "–";
-  return m.loss.length ? h("span", { class: "chips" }, lossKinds(m).map(lossBadge)) : "nothing";
+  return allLoss(m).length ? h("span", { class: "chips" }, lossKinds(m).map(lossBadge)) : "nothing";
 }
 
 /** @param {Lost[]} loss */
@@ -207,7 +214,7 @@ export function mirror(main, query) {
     put(about, JSON.stringify(m), () => overview(m));
     put(list, JSON.stringify(findings(m)), () => findings(m).map(findingItem));
     findingsCard.hidden = !list.children.length;
-    const lasting = (m.loss || []).filter((e) => e.lasting);
+    const lasting = allLoss(m).filter((e) => e.lasting);
     put(losses, JSON.stringify(lasting), () => lossItems(lasting));
     lossCard.hidden = !lasting.length;
     stoppedCard.hidden = !partitions.length;

@@ -1,0 +1,63 @@
+package mirrorcmd
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// acceptance decides about what this cluster's settings would lose once it is writable.
+type acceptance struct {
+	given  bool
+	warned map[string]bool
+}
+
+func (a *acceptance) bind(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.given, "accept-loss", false, "go ahead even if settings here, such as a shorter retention, delete what the source keeps")
+}
+
+// check refuses a lasting loss that is not accepted. Otherwise it warns of each entry, once.
+func (a *acceptance) check(cmd *cobra.Command, lost report.Loss) error {
+	if lasting := lost.Lasting(); len(lasting) > 0 && !a.given {
+		return exitcode.With(exitcode.Refused, fmt.Errorf("the settings of this cluster would lose what the source keeps:\n%s\ndo that and repeat the command, or give --accept-loss",
+			textio.PrintableLines(strings.Join(lasting, "\n"))))
+	}
+	if a.warned == nil {
+		a.warned = map[string]bool{}
+	}
+	for _, e := range lost {
+		if !a.warned[e.Message] {
+			a.warned[e.Message] = true
+			output.Warnf(cmd.ErrOrStderr(), "%s", e.Message)
+		}
+	}
+	return nil
+}
+
+// checkSettings applies the acceptance to the promotion's topics.
+func (p *promotion) checkSettings(cmd *cobra.Command, m report.Mirror) error {
+	return p.accept.check(cmd, m.SettingsLoss.Where(func(e report.Lost) bool { return e.Concerns(p.selects) }))
+}
+
+// recheckSettings cancels the promotion if a loss shows only while it waits, as it does with a new mirror.
+func (p *promotion) recheckSettings(cmd *cobra.Command, m report.Mirror) error {
+	refusal := p.checkSettings(cmd, m)
+	if refusal == nil {
+		return nil
+	}
+	if p.joined {
+		return fmt.Errorf("%w; an earlier promotion continues, unless you cancel it with raftsman mirror resume %s", refusal, p.name)
+	}
+	if err := p.to.call(cmd, http.MethodPost, "/"+p.name+"/resume", nil, new(httpapi.MirrorChanged)); err != nil {
+		return fmt.Errorf("cancel the promotion: %s: %s", err.Error(), refusal.Error()) // without an exit code, so that it is retried
+	}
+	return fmt.Errorf("%w; the promotion is cancelled", refusal)
+}
