@@ -29,6 +29,9 @@
 // healthy, with equal logs and group offsets. They must never both report "healthy" for 20 s while
 // neither takes a partition's records.
 //
+// Between rounds, trials check that no command loses what it has not named (drill_losses.go). The clusters have
+// different defaults and overrides for that.
+//
 // # Inspections
 //
 // An inspection follows the remedies that each node's health prints, and then writes to and reads back

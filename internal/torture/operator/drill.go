@@ -68,6 +68,7 @@ type drill struct {
 	stopLoad         func()
 	workers          []worker
 	groups           []*drillGroup
+	trials           *trials
 
 	mu     sync.Mutex
 	report check.Report
@@ -85,8 +86,11 @@ func (cfg Drill) Run(ctx context.Context) *check.Report {
 	return &d.report
 }
 
-func (d *drill) run(ctx context.Context) error {
+func (d *drill) run(ctx context.Context) (err error) {
 	if err := d.setUp(ctx); err != nil {
+		return err
+	}
+	if d.trials, err = d.startTrials(ctx); err != nil {
 		return err
 	}
 	d.roles = newRoles(d.primary, d.standby)
@@ -110,7 +114,7 @@ func (d *drill) setUp(ctx context.Context) error {
 			return err
 		}
 	}
-	const topic = "topic create --if-not-exists --replication-factor 3 -c segment.ms=60000 "
+	const topic = "topic create --if-not-exists --replication-factor 3 -c segment.ms=60000 -c retention.ms=7d "
 	const tiering = "topic alter " + tieredTopic + " -c remote.storage.enable=true -c local.retention.bytes=0"
 	for _, step := range []struct {
 		at   *DrillSite
@@ -164,6 +168,9 @@ func (d *drill) round(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		err = d.inspect(ctx)
+	}
+	if err == nil {
+		err = d.trials.run(ctx, d.rnd.IntN(3))
 	}
 	if err == nil {
 		d.stopLoad, d.stopFaults = d.startLoad(ctx), d.startFaults(ctx, d.primary, d.standby)

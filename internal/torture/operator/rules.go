@@ -56,6 +56,10 @@ const (
 	oneWriter rule = "both-writable"
 	// A transaction's records and offsets are all committed, or none.
 	transactionsAreWhole rule = "torn-transaction"
+	// Whatever a command deletes, skips or stops protecting, its preview or its refusal has named.
+	lossIsNamed rule = "unnamed-loss"
+	// A preview fails if and only if its command does.
+	previewsHold rule = "preview-differs"
 	// A switch neither loses a group's committed offset, nor lets the group skip a record.
 	offsetsStay rule = "commit-lost"
 )
