@@ -91,6 +91,9 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if err != nil {
 		return m, err
 	}
+	if c.findings, err = listFindings(ctx, c.place, c.opts.Note); err != nil {
+		return m, err
+	}
 	c.compacted = sync.OnceValues(func() (map[string]bool, error) { return everCompacted(ctx, c.place, known) })
 	if m, err = c.plan(ctx, known); err != nil {
 		return m, err
@@ -140,6 +143,8 @@ type creator struct {
 	overdue bool              // the plan was resumed after maxPlanAge
 	lock    *lock
 	locks   lockWatch
+	// findings are those from before the plan.
+	findings *findings
 	// replaced is the id of the outdated plan before this one, and replacedParts are its parts.
 	replaced      string
 	replacedParts map[string]string

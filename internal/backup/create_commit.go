@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 )
 
 // errFilesRemoved means that a backup must start over, for example because it stalled and was pruned.
-var errFilesRemoved = errors.New("files that the backup needs were removed meanwhile")
+var errFilesRemoved = errors.New("files that the backup needs were removed or found corrupt meanwhile")
 
 // commit writes the manifest, and withdraws it unless its objects still exist afterwards. A prune
 // that takes its lock later sees the manifest, so this is safe even if the backup's own lock has expired.
@@ -20,7 +21,10 @@ func (c *creator) commit(ctx context.Context, m *Manifest, planned map[string]in
 		return err
 	}
 	m.setGaps(planned, stored.gaps)
-	m.Locked = false
+	m.Unrepaired, m.Locked = slices.SortedFunc(slices.Values(stored.unrepaired), compareGaps), false
+	if err := c.checkFindings(ctx, stored); err != nil {
+		return err
+	}
 	if err := c.checkAfterPrunes(ctx, m, stored); err != nil {
 		return err
 	}
@@ -54,7 +58,7 @@ func (c *creator) checkAfterPrunes(ctx context.Context, m *Manifest, stored cont
 
 // contents summarises the parts of a backup.
 type contents struct {
-	gaps []Gap
+	gaps, unrepaired []Gap
 	// objects are lengths by name. Those of missing partitions are left out, since they cannot be
 	// copied again.
 	objects map[string]int64
@@ -68,6 +72,7 @@ func readContents(ctx context.Context, place Place, m *Manifest) (contents, erro
 		defer mu.Unlock()
 		all.gaps = append(all.gaps, p.Gaps...)
 		if _, missing := m.missing(p.Topic, p.Partition); !missing {
+			all.unrepaired = append(all.unrepaired, p.Unrepaired...)
 			for _, o := range p.Objects {
 				all.objects[objectName(p.TopicID, p.Partition, o)] = o.Bytes
 			}

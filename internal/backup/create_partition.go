@@ -74,11 +74,13 @@ type partWriter struct {
 	skipped bool
 }
 
-// look lists what the place has of the partition.
+// look lists what the place has of the partition, without what is known to be corrupt.
 func (w *partWriter) look(ctx context.Context) error {
 	w.stored = make(map[string]int64)
 	return w.place.List(ctx, dataPrefix(w.topic.ID, w.part.Partition), func(name string, bytes int64) error {
-		w.stored[name] = bytes
+		if !w.findings.corrupt(name) {
+			w.stored[name] = bytes
+		}
 		return nil
 	})
 }
@@ -144,12 +146,7 @@ func (w *partWriter) former(ctx context.Context) ([]Object, error) {
 	if slices.ContainsFunc(part.Gaps, func(g Gap) bool { return g.Next > w.part.Start }) {
 		return nil, nil // the log start has gone back, as it can in a recovery
 	}
-	for i, o := range part.Objects {
-		if w.stored[objectName(w.topic.ID, w.part.Partition, o)] != o.Bytes || o.Next > w.part.End {
-			return part.Objects[:i], nil
-		}
-	}
-	return part.Objects, nil
+	return w.repaired(ctx, part)
 }
 
 // interrupted adds what a backup has written that was not completed. It is read, since
@@ -359,13 +356,19 @@ func (w *partWriter) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	name := objectName(w.topic.ID, w.part.Partition, o)
-	if w.stored[name] != o.Bytes {
-		if err := w.place.Put(ctx, name, w.buf); err != nil {
-			return err
-		}
+	if err := w.put(ctx, o, w.buf); err != nil {
+		return err
 	}
 	w.part.Objects = append(w.part.Objects, o)
 	w.buf = w.buf[:0]
 	return nil
+}
+
+// put writes an object unless the place has it.
+func (w *partWriter) put(ctx context.Context, o Object, data []byte) error {
+	name := objectName(w.topic.ID, w.part.Partition, o)
+	if w.stored[name] == o.Bytes {
+		return nil
+	}
+	return w.findings.update(ctx, name, w.place.Put(ctx, name, data))
 }

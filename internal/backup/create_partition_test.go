@@ -53,7 +53,7 @@ func TestEmptyAnswers(t *testing.T) {
 	for _, full := range []time.Duration{patience / 2, 2 * patience} {
 		synctest.Test(t, func(t *testing.T) {
 			node := fullNode{time.Now().Add(full)}
-			c := creator{place: place, opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: &source{
+			c := creator{findings: new(findings), place: place, opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: &source{
 				broker: func(int32) kmsg.Requestor { return node }, leaders: map[string]map[int32]int32{"t": {0: 1}},
 			}}
 			c.opts.begin()

@@ -11,6 +11,7 @@
 //	backups/<id>/plan-<sha256>.json                       what was to be backed up, up to where
 //	backups/<id>/parts/<topic id>-<partition>-<sha256>.json   the objects of a partition
 //	backups/<id>/manifest-<sha256>.json                   written last: the backup is complete
+//	backups/corrupt-<a file's name, "_" for "/">          that file was corrupt or missing
 //	locks/<id or "prune">-<random>                        a running command
 //
 // An object holds Kafka record batches, back to back, as the cluster has them. The id
@@ -56,6 +57,13 @@
 //
 // A backup covers the offsets of its plan. Those that the cluster deletes before they are copied are
 // in Manifest.Gaps. Older releases raised the partition's start instead, which their plan reveals.
+//
+// # Corruption
+//
+// Create trusts an object for its name and length, unless Verify or Restore has left a finding about it
+// (findings.go). Then it copies the same batches again (create_repair.go). Whoever writes the file or
+// verifies it withdraws the finding. Only a finding's name and length are read, and it has no directory,
+// so one that root has written cannot lock the owner out. Older releases ignore it.
 //
 // # Pruning
 //

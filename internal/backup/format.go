@@ -49,6 +49,11 @@ type Manifest struct {
 	// from the plan then, or say in GapsUnknown why they cannot.
 	Gaps        []Gap  `json:"gaps,omitzero"`
 	GapsUnknown string `json:"-"`
+	// Unrepaired are offsets that were corrupt in the previous backup, and that the cluster no longer had.
+	// Older releases ignore them.
+	Unrepaired []Gap `json:"unrepaired,omitempty"`
+	// Corrupt are the offsets in files that are known to be corrupt or missing. Only MarkCorrupt sets them.
+	Corrupt []Gap `json:"-"`
 	// Locked says that the backup holds a lock while it runs. Only a plan has it.
 	Locked bool `json:"locked,omitempty"`
 	// Atomicity is nil in the backups of releases without transactions.
@@ -167,7 +172,7 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	if !validID(m.ID) || m.ClusterID == "" {
 		return m, fmt.Errorf("manifest of a backup: id %.50q of cluster %.50q", m.ID, m.ClusterID)
 	}
-	if err := checkGaps(m.Gaps); err != nil {
+	if err := checkGaps(slices.Concat(m.Gaps, m.Unrepaired)); err != nil {
 		return m, fmt.Errorf("manifest of backup %s: %w", m.ID, err)
 	}
 	names, ids := make(map[string]bool), make(map[string]bool)

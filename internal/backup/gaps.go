@@ -8,7 +8,7 @@ import (
 )
 
 // Gap is a range of offsets that a partition had when a backup was planned, and that the backup
-// lacks because retention or a trim overtook it.
+// lacks because retention or a trim overtook it. Manifest.Unrepaired and Corrupt use it for their ranges too.
 type Gap struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -30,7 +30,7 @@ func (m *Manifest) Whole() bool { return m.Complete() && !m.Partial() && m.GapsU
 
 // Partial reports whether the backup is known to lack records or group offsets.
 func (m *Manifest) Partial() bool {
-	return len(m.Gaps)+len(m.Missing)+len(m.LeftOut)+len(m.Deleted) > 0
+	return len(m.Gaps)+len(m.Unrepaired)+len(m.Corrupt)+len(m.Missing)+len(m.LeftOut)+len(m.Deleted) > 0
 }
 
 // starts returns the partitions' log starts by partKey.
@@ -54,9 +54,11 @@ func (m *Manifest) setGaps(planned map[string]int64, inside []Gap) {
 			}
 		}
 	}
-	slices.SortFunc(m.Gaps, func(a, b Gap) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
-	})
+	slices.SortFunc(m.Gaps, compareGaps)
+}
+
+func compareGaps(a, b Gap) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
 }
 
 // readWithGaps is readManifest, and also derives the gaps that an older release has not recorded.

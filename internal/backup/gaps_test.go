@@ -90,7 +90,7 @@ func TestWhatStaysBeforeAGap(t *testing.T) {
 	binary.BigEndian.PutUint16(transactional[21:], 0x10)
 	// after copies a batch, sees the log start rise, and copies the batch of five that holds it.
 	after := func(first []byte, compacted bool, starts ...int64) (start, batches int64, gaps []Gap) {
-		c := creator{place: tempPlace(t), opts: CreateOptions{ObjectBytes: MinObjectBytes}}
+		c := creator{place: tempPlace(t), findings: new(findings), opts: CreateOptions{ObjectBytes: MinObjectBytes}}
 		c.opts.begin()
 		w := partWriter{creator: &c, topic: Topic{Name: "t", ID: prunedTopic}, part: Part{End: 99, Compacted: compacted}}
 		noError(t, w.take(t.Context(), first))

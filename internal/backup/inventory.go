@@ -18,6 +18,7 @@ const (
 	manifestFile
 	partFile
 	dataFile
+	findingFile   // see findingPrefix; parseFile takes it for a foreign one
 	temporaryFile // of an unfinished write; its name is the store's own, even in an encrypted place
 )
 

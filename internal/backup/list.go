@@ -64,20 +64,24 @@ func List(ctx context.Context, place Place) (all []Listed, err error) {
 	return all, nil
 }
 
-// Describe is List with the manifests read; what is wrong with one is in its Err.
+// Describe is List with the manifests read and MarkCorrupt applied; what is wrong with one is in its Err.
 func Describe(ctx context.Context, place Place) ([]Listed, error) {
 	all, err := List(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	var readable []*Manifest
 	for i := range all {
 		if m, err := readWithGaps(ctx, place, all[i]); err != nil {
 			all[i].Err = err
 		} else {
-			all[i].Manifest = &m
+			all[i].Manifest, readable = &m, append(readable, &m)
 		}
 		if ctx.Err() != nil {
 			return all, ctx.Err()
 		}
 	}
-	return all, err
+	return all, MarkCorrupt(ctx, place, readable...)
 }
 
 // Find returns a complete backup by its id; "" is the newest.

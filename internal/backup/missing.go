@@ -25,7 +25,7 @@ func (m *Manifest) missing(topic string, index int32) (Missing, bool) {
 	return m.Missing[i], true
 }
 
-// earlier returns what the last complete backup has of a partition, if anything. from is
+// earlier returns what the last complete backup has of a partition, unless that is corrupt. from is
 // the backup that read it from the cluster.
 func (c *creator) earlier(ctx context.Context, t Topic, index int32) (part *Part, from string, err error) {
 	if c.last == nil {
@@ -40,7 +40,7 @@ func (c *creator) earlier(ctx context.Context, t Topic, index int32) (part *Part
 		from = too.From
 	}
 	part, err = readSummed(ctx, c.place, c.last.ID, was, index)
-	if damage := (*DamageError)(nil); errors.As(err, &damage) || from == "" {
+	if damage := (*DamageError)(nil); errors.As(err, &damage) || from == "" || err == nil && len(c.findings.inPart(part)) > 0 {
 		return nil, "", nil
 	}
 	return part, from, err

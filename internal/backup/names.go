@@ -23,6 +23,11 @@ func partName(id, topicID string, p int32) string {
 	return "backups/" + id + "/parts/" + partKey(topicID, p)
 }
 
+// partFileName is the whole name of a part.
+func partFileName(id, topicID string, p int32, sha256 string) string {
+	return partName(id, topicID, p) + "-" + sha256 + documentSuffix
+}
+
 func dataPrefix(topicID string, p int32) string { return fmt.Sprintf("data/%s/%d/", topicID, p) }
 
 const (
@@ -69,7 +74,7 @@ func listParts(ctx context.Context, place Place, id string) (map[string]string, 
 
 // readPart reads a part of a backup and compares it with what it must be about.
 func readPart(ctx context.Context, place Place, id string, t Topic, p int32, sha256 string) (*Part, error) {
-	name := partName(id, t.ID, p) + "-" + sha256 + documentSuffix
+	name := partFileName(id, t.ID, p, sha256)
 	b, err := getNamed(ctx, place, name, sha256, maxDocument)
 	if err != nil {
 		return nil, aboutPartition(err, t, p)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -22,6 +23,8 @@ type Part struct {
 	Objects   []Object `json:"objects"` // by offset
 	// Gaps lie between Start and End, in order. No object spans one.
 	Gaps []Gap `json:"gaps,omitempty"`
+	// Unrepaired lie below Start; see Manifest.Unrepaired.
+	Unrepaired []Gap `json:"unrepaired,omitempty"`
 }
 
 // Object is some batches of a partition.
@@ -75,7 +78,7 @@ func DecodePart(b []byte) (p Part, err error) {
 	if !validTopic(p.Topic) || !validTopicID(p.TopicID) || p.Partition < 0 || p.Start < 0 || p.End < p.Start {
 		return p, fmt.Errorf("part of a backup: %.300q/%d from %d to %d", p.Topic, p.Partition, p.Start, p.End)
 	}
-	if err := checkGaps(p.Gaps); err != nil {
+	if err := checkGaps(slices.Concat(p.Gaps, p.Unrepaired)); err != nil {
 		return p, fmt.Errorf("part of a backup: %w", err)
 	}
 	next := int64(0)

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -35,6 +37,23 @@ func hasLessFree(place Place, limit uint64) bool {
 	}
 	free, err := vfs.OS.Free(dir)
 	return err == nil && free < limit
+}
+
+// checkRemovable fails if a place is a directory in which this user may not delete one of the files.
+// A bucket reveals that only to a deletion.
+func checkRemovable(place Place, files []file) error {
+	const writeAndSearch = 0o3
+	dir := directoryOf(place)
+	if dir == "" {
+		return nil
+	}
+	for _, f := range files {
+		parent := filepath.Dir(filepath.Join(dir, f.name))
+		if err := syscall.Access(parent, writeAndSearch); errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+			return &fs.PathError{Op: "remove files in", Path: parent, Err: err}
+		}
+	}
+	return nil
 }
 
 // makeLocksDirectory creates locks/ with the owner and mode of backups/, as far as it may. Otherwise a

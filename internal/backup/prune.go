@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,9 @@ var (
 	errNewBackup  = errors.New("a backup has begun or ended meanwhile")
 	errLockLost   = errors.New("prune could not renew its lock in time")
 	errOtherPrune = errors.New("another prune has taken a lock")
+
+	// ErrWouldFail comes with the whole result of a dry run in a directory that the user may not change.
+	ErrWouldFail = errors.New("prune would fail")
 )
 
 // Pruned is what Prune has done, or would do in a dry run.
@@ -57,7 +61,7 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 				return p.done, err
 			}
 		case !errors.Is(err, errLockLost):
-			return p.done, err
+			return p.done, cmp.Or(err, p.refused)
 		case p.done.Files == before:
 			p.idle++
 		}
@@ -72,6 +76,8 @@ type pruner struct {
 	lock  *lock
 	done  Pruned
 	idle  int // rounds that have removed nothing
+	// refused is the first deletion of a dry run that would fail.
+	refused error
 }
 
 func (p *pruner) takeLock(ctx context.Context) (err error) {
@@ -99,7 +105,7 @@ func (p *pruner) round(ctx context.Context) error {
 	}
 	p.record(s)
 	// Plans go first, since one without its manifest would look like an interrupted backup.
-	for _, kind := range []fileKind{planFile, manifestFile, dataFile, partFile, temporaryFile} {
+	for _, kind := range []fileKind{planFile, manifestFile, dataFile, partFile, findingFile, temporaryFile} {
 		if err := p.remove(ctx, s.garbage[kind]); err != nil {
 			return err
 		}
@@ -158,6 +164,11 @@ func (p *pruner) record(s *survey) {
 
 // remove deletes and counts files. It starts no deletion after the lock is lost.
 func (p *pruner) remove(ctx context.Context, files []file) error {
+	if p.opts.DryRun && p.refused == nil {
+		if err := checkRemovable(p.place, files); err != nil {
+			p.refused = fmt.Errorf("%w: %w; run it as a user who may write there", ErrWouldFail, err)
+		}
+	}
 	var mu sync.Mutex
 	return inParallel(files, func(_ int, f file) (err error) {
 		switch {

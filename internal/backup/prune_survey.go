@@ -20,6 +20,7 @@ type survey struct {
 	opts            PruneOptions
 	documents, data map[string]file
 	decisions       []Decision
+	findings        *findings
 	// garbage is what no kept backup needs. Its data lies below the log start, so no later backup
 	// can need it either.
 	garbage map[fileKind][]file
@@ -54,7 +55,9 @@ func takeSurvey(ctx context.Context, place Place, opts PruneOptions) (s *survey,
 	if len(all) == 0 {
 		return nil, noBackup(place)
 	}
-	s.decisions = opts.decide(onePerID(all))
+	if err := s.decide(ctx, all); err != nil {
+		return nil, err
+	}
 	keep := make(map[string]bool)
 	for _, d := range s.decisions {
 		keep[d.ID] = d.Keep
@@ -67,7 +70,32 @@ func takeSurvey(ctx context.Context, place Place, opts PruneOptions) (s *survey,
 	if err := s.classifyData(ctx, slices.DeleteFunc(all, func(m Manifest) bool { return !keep[m.ID] })); err != nil {
 		return nil, err
 	}
+	s.classifyFindings()
 	return s, s.classifyTemporary(ctx)
+}
+
+// decide applies the rules with and without the known corruption. A finding may be outdated, so it only
+// ever keeps more backups.
+func (s *survey) decide(ctx context.Context, all []Manifest) (err error) {
+	if s.findings, err = listFindings(ctx, s.place, nil); err != nil {
+		return err
+	}
+	backups := onePerID(all)
+	ifIntact := s.opts.decide(backups)
+	marked := make([]*Manifest, len(backups))
+	for i := range backups {
+		marked[i] = &backups[i]
+	}
+	if err := s.findings.mark(ctx, marked...); err != nil {
+		return err
+	}
+	s.decisions = s.opts.decide(backups)
+	for i, d := range ifIntact {
+		if d.Keep && !s.decisions[i].Keep {
+			s.decisions[i].Keep, s.decisions[i].Reason = true, d.Reason
+		}
+	}
+	return nil
 }
 
 // onePerID merges the manifests of a backup that two commands have completed. A restore may use either.
@@ -187,6 +215,20 @@ func (s *survey) classifyData(ctx context.Context, kept []Manifest) error {
 		}
 	}
 	return nil
+}
+
+// classifyFindings finds those that are withdrawn, or about a file that will be gone. Each file that a kept
+// backup needs is listed by now. A reusable file may stay, so its finding is left to the next prune.
+func (s *survey) classifyFindings() {
+	removed := make(map[string]bool)
+	for _, f := range slices.Concat(s.garbage[dataFile], s.garbage[partFile]) {
+		removed[f.name] = true
+	}
+	for name, bytes := range s.findings.listed {
+		if bytes == 0 || removed[name] || s.data[name].name == "" && s.documents[name].name == "" {
+			s.garbage[findingFile] = append(s.garbage[findingFile], file{name: findingName(name), bytes: bytes, kind: findingFile})
+		}
+	}
 }
 
 // classifyTemporary finds the files of unfinished writes.

@@ -234,6 +234,23 @@ func TestPruneRefuses(t *testing.T) {
 	}
 }
 
+func TestPruneDryRunFailsInAReadOnlyDirectory(t *testing.T) {
+	if os.Geteuid() == 0 {
+		t.Skip("root may write anywhere")
+	}
+	place, opts := tempPlace(t), keepOne
+	storeHistory(t, place)
+	dir := filepath.Join(place.String(), "backups", day(1).Format(idLayout))
+	noError(t, os.Chmod(dir, 0o500))
+	defer os.Chmod(dir, 0o700)
+	for _, opts.DryRun = range []bool{true, false} {
+		done, err := Prune(t.Context(), place, opts)
+		if !errors.Is(err, os.ErrPermission) || errors.Is(err, ErrWouldFail) != opts.DryRun || len(done.Backups) != 3 {
+			t.Errorf("%+v, %v", done, err)
+		}
+	}
+}
+
 func TestPruneDryRunAndTemporaryFiles(t *testing.T) {
 	place := tempPlace(t)
 	storeHistory(t, place)

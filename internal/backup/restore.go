@@ -44,6 +44,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	makeLocksDirectory(place)
 	defer lockForReading(ctx, place, m.ID).release(ctx)
 	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call, note: opts.Note}, opts: &opts}
+	r.findings = &findings{place: place, note: opts.Note}
 	if r.topics, err = r.choose(); err != nil {
 		return done, err
 	}
@@ -103,7 +104,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	}
 	done = Restored{
 		Groups: len(groups), NotAtomic: r.notAtomic,
-		Whole: m.Whole(), LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Gaps: m.Gaps, GapsUnknown: m.GapsUnknown,
+		Whole: m.Whole(), LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Gaps: m.Gaps, GapsUnknown: m.GapsUnknown, Unrepaired: m.Unrepaired,
 	}
 	for _, t := range r.topics {
 		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions), Kept: r.surviving[t.ID]}
@@ -131,6 +132,7 @@ type Restored struct {
 	Missing     []Missing `json:"missing,omitempty"`
 	Gaps        []Gap     `json:"gaps,omitempty"`
 	GapsUnknown string    `json:"gaps_unknown,omitempty"`
+	Unrepaired  []Gap     `json:"unrepaired,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -152,6 +154,8 @@ type restorer struct {
 	target target
 	opts   *RestoreOptions
 	topics []chosen
+	// findings only records. Verify withdraws.
+	findings *findings
 	// surviving are the ids of the backup's topics that the cluster still has.
 	surviving map[string]bool
 

@@ -33,7 +33,7 @@ func (r *restorer) request(t chosen, index int32, part *Part) httpapi.RefillRequ
 func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
 	part, err := readSummed(ctx, r.place, r.m.ID, t.Topic, index)
 	if err != nil {
-		return err
+		return r.findings.update(ctx, partFileName(r.m.ID, t.ID, index, t.Partitions[index].Part), err)
 	}
 	s, err := r.target.state(ctx, t.into, index)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 		var data []byte
 		if o.Next > next {
 			if data, err = readObject(ctx, r.place, &r.opts.Work, part, o); err != nil {
-				return err
+				return r.findings.update(ctx, objectName(t.ID, index, o), err)
 			}
 			r.checkUnjudged(data)
 		}

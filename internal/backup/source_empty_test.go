@@ -56,7 +56,7 @@ func TestColdOffsetsAreAwaited(t *testing.T) {
 		topic := Topic{Name: "t", ID: uuid.NewString()}
 		for _, node := range []coldNode{{cold: 0, localStart: 10}, {cold: 5, localStart: 10}} {
 			for coldFor, ok := range map[time.Duration]bool{patience / 2: true, 2 * patience: false} {
-				c := creator{place: tempPlace(t), opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: node.source(coldFor)}
+				c := creator{findings: new(findings), place: tempPlace(t), opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: node.source(coldFor)}
 				c.opts.begin()
 				w := partWriter{creator: &c, topic: topic, part: Part{End: 10}}
 				if err := w.copy(t.Context()); (err == nil) != ok || ok && w.part.totals().Batches != 2 {

@@ -279,7 +279,7 @@ func TestTransactionAcrossBackups(t *testing.T) {
 	src = newSource(client) // a check for deleted topics may still use the other one
 	src.broker = func(node int32) kmsg.Requestor { return withoutHolds{client.Broker(int(node))} }
 	for topic, want := range map[string]string{"t": errNoHolds.Error(), "table": errNoHolds.Error(), "plain": ""} {
-		maker := creator{place: tempPlace(t), src: src, opts: CreateOptions{Topics: []string{topic}, ObjectBytes: MinObjectBytes, LeaderWait: patience, Now: time.Now}}
+		maker := creator{findings: new(findings), place: tempPlace(t), src: src, opts: CreateOptions{Topics: []string{topic}, ObjectBytes: MinObjectBytes, LeaderWait: patience, Now: time.Now}}
 		maker.opts.begin()
 		if m, err := maker.create(ctx); err != nil || m.NotAtomic() != want || (m.Format == Format) != (want == "") {
 			t.Errorf("%s from a server without holds: format %d, %+v, %v", topic, m.Format, m.Atomicity, err)

@@ -19,7 +19,7 @@ func (e epochEnds) Request(_ context.Context, req kmsg.Request) (kmsg.Response, 
 }
 
 func TestTwoHistoriesAreNotJoined(t *testing.T) {
-	c := creator{opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: &source{
+	c := creator{findings: new(findings), opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: &source{
 		broker: func(int32) kmsg.Requestor { return epochEnds{1: 0, 2: 5, 3: 10} }, leaders: map[string]map[int32]int32{"t": {0: 1}},
 	}}
 	// joins reports whether batches of these epochs are reused, and why they are not copied.

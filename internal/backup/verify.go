@@ -21,9 +21,14 @@ type VerifyOptions struct {
 
 // Verify reads all of a backup and compares it with its checksums. The error is about
 // reading, or what kept it from looking at all; damage is told of as it is found.
+// It updates the place's findings, if it may write there.
 func Verify(ctx context.Context, place Place, m Manifest, opts VerifyOptions) error {
 	opts.begin()
 	defer lockForReading(ctx, place, m.ID).release(ctx)
+	findings, err := listFindings(ctx, place, opts.Note)
+	if err != nil {
+		return err
+	}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			opts.done.partitions.Add(1)
@@ -49,16 +54,15 @@ func Verify(ctx context.Context, place Place, m Manifest, opts VerifyOptions) er
 				defer opts.report()
 				defer opts.done.partitionsDone.Add(1)
 				part, err := readSummed(ctx, place, m.ID, t, int32(i))
-				if err != nil {
+				if findings.update(ctx, partFileName(m.ID, t.ID, int32(i), p.Part), err) != nil {
 					opts.done.offsetsDone.Add(p.End - p.Start)
 					return tell(err)
 				}
 				at := p.Start
 				for _, o := range part.Objects {
-					if _, err := readObject(ctx, place, &opts.Work, part, o); err != nil {
-						if err := tell(err); err != nil {
-							return err
-						}
+					_, err := readObject(ctx, place, &opts.Work, part, o)
+					if err := tell(findings.update(ctx, objectName(t.ID, part.Partition, o), err)); err != nil {
+						return err
 					}
 					opts.done.offsetsDone.Add(o.Next - at)
 					at = o.Next

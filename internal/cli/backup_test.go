@@ -90,6 +90,13 @@ func TestBackupWithoutCluster(t *testing.T) {
 	if exitcode.Of(err) != exitcode.Refused || !strings.Contains(out, filepath.Base(object)) || !strings.Contains(out, "topic orders, partition 0, offsets 0 to 0") {
 		t.Errorf("verify of a flipped byte: exit code %d, %s", exitcode.Of(err), out)
 	}
+	if out, err := execute(t, "backup", "list", dir); err != nil || !strings.Contains(out, "damaged") || !strings.Contains(out, "found corrupt in orders/0 offsets 0 to 0") {
+		t.Errorf("list after verify: %s %v", out, err)
+	}
+	out, err = execute(t, "backup", "list", dir, "-o", "json")
+	if err != nil || !strings.Contains(out, `"state": "complete"`) || !strings.Contains(out, `"whole": false`) || !strings.Contains(out, `"corrupt": [`) {
+		t.Errorf("list after verify: %s %v", out, err)
+	}
 	for _, c := range []struct {
 		args string
 		code int

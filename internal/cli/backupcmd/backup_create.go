@@ -107,6 +107,11 @@ docs/operations/backup.md`,
 					w.Note(gaps)
 				}
 			}
+			if len(m.Unrepaired) > 0 && whole {
+				err = errors.Join(err, errors.New(row.unrepaired()))
+			} else if len(m.Unrepaired) > 0 {
+				w.Note(row.unrepaired())
+			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
 			}

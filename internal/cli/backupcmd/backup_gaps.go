@@ -4,20 +4,37 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/raftsman/raftsman/internal/backup"
 )
+
+// offsetRanges lists the first few ranges.
+func offsetRanges(gaps []backup.Gap) string {
+	const most = 10
+	var all []string
+	for _, g := range gaps[:min(len(gaps), most)] {
+		all = append(all, fmt.Sprintf("%s/%d offsets %d to %d", g.Topic, g.Partition, g.First, g.Next-1))
+	}
+	if more := len(gaps) - most; more > 0 {
+		all = append(all, fmt.Sprintf("and %d more (-o json)", more))
+	}
+	return strings.Join(all, ", ")
+}
 
 // gaps says which offsets were deleted before the backup copied them.
 func (r backupRow) gaps() string {
-	const most = 10
-	var all []string
-	for _, g := range r.Gaps[:min(len(r.Gaps), most)] {
-		all = append(all, fmt.Sprintf("%s/%d offsets %d to %d", g.Topic, g.Partition, g.First, g.Next-1))
-	}
-	if more := len(r.Gaps) - most; more > 0 {
-		all = append(all, fmt.Sprintf("and %d more (-o json)", more))
-	}
-	return fmt.Sprintf("backup %s lacks records that retention or a trim removed while it ran: %s", r.ID, strings.Join(all, ", "))
+	return fmt.Sprintf("backup %s lacks records that retention or a trim removed while it ran: %s", r.ID, offsetRanges(r.Gaps))
 }
+
+func (r backupRow) unrepaired() string {
+	return fmt.Sprintf("backup %s lacks records that are corrupt in the previous backup, and that the cluster no longer had: %s", r.ID, offsetRanges(r.Unrepaired))
+}
+
+func (r backupRow) corrupt() string {
+	return fmt.Sprintf("backup %s was found corrupt in %s; %s", r.ID, offsetRanges(r.Corrupt), repairAdvice)
+}
+
+const repairAdvice = "raftsman backup create makes an intact backup of what the cluster still has"
 
 // lacks returns one line for each reason why the backup is not whole.
 func (r backupRow) lacks() (lines []string) {
@@ -32,6 +49,12 @@ func (r backupRow) lacks() (lines []string) {
 	}
 	if len(r.Gaps) > 0 {
 		lines = append(lines, r.gaps())
+	}
+	if len(r.Unrepaired) > 0 {
+		lines = append(lines, r.unrepaired())
+	}
+	if len(r.Corrupt) > 0 {
+		lines = append(lines, r.corrupt())
 	}
 	if r.GapsUnknown != "" {
 		lines = append(lines, fmt.Sprintf("backup %s is of an older release, and it is unknown whether retention overtook it: %s", r.ID, r.GapsUnknown))

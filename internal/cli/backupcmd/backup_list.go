@@ -30,6 +30,8 @@ type backupRow struct {
 	Missing     []backup.Missing  `json:"missing,omitempty"`  // they had no leader
 	Gaps        []backup.Gap      `json:"gaps,omitempty"`
 	GapsUnknown string            `json:"gaps_unknown,omitempty"` // why
+	Unrepaired  []backup.Gap      `json:"unrepaired,omitempty"`
+	Corrupt     []backup.Gap      `json:"corrupt,omitempty"` // as earlier commands have found
 	Whole       bool              `json:"whole"`
 	Atomicity   *backup.Atomicity `json:"atomicity,omitempty"`
 	Groups      int               `json:"groups"`
@@ -44,6 +46,7 @@ type backupRow struct {
 func rowOf(m backup.Manifest) backupRow {
 	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
 	row.Gaps, row.GapsUnknown, row.Whole, row.partial = m.Gaps, m.GapsUnknown, m.Whole(), m.Partial()
+	row.Unrepaired, row.Corrupt = m.Unrepaired, m.Corrupt
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -97,7 +100,9 @@ func backupTable(w io.Writer, rows []backupRow) {
 	}
 	output.Cells(w, header...)
 	for _, r := range rows {
-		if r.State == "complete" && r.partial {
+		if len(r.Corrupt) > 0 {
+			r.State = "damaged"
+		} else if r.State == "complete" && r.partial {
 			r.State = "complete-with-gaps"
 		}
 		cells := []any{r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"), r.Security}

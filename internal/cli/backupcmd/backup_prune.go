@@ -49,10 +49,10 @@ docs/operations/backup.md`,
 			opts.Now, opts.MinFree = time.Now(), backup.DefaultMinFree
 			opts.Note = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
 			done, err := backup.Prune(cmd.Context(), from, opts)
-			if err != nil {
+			if err != nil && !errors.Is(err, backup.ErrWouldFail) {
 				return damaged(err)
 			}
-			return output.Render(cmd, form, done, func(w io.Writer) { prunedTable(w, done) })
+			return errors.Join(output.Render(cmd, form, done, func(w io.Writer) { prunedTable(w, done) }), err)
 		},
 	}
 	f := cmd.Flags()

@@ -84,6 +84,10 @@ docs/operations/backup.md`,
 			for _, line := range row.lacks() {
 				w.Note(line)
 			}
+			// The restore checks each object itself, so this is only an early warning.
+			if marked := m; backup.MarkCorrupt(cmd.Context(), from, &marked) == nil && len(marked.Corrupt) > 0 {
+				w.Note(fmt.Sprintf("backup %s was found corrupt in %s; a restore of those topics will stop there, so see raftsman backup list for another backup", m.ID, offsetRanges(marked.Corrupt)))
+			}
 			done, err := backup.Restore(cmd.Context(), from, m, client, backupCaller(&to, cmd), opts)
 			end()
 			if err != nil && cmd.Context().Err() != nil {

@@ -30,7 +30,8 @@ func newBackupVerify() *cobra.Command {
 		Use:   "verify PLACE",
 		Short: "Verify the checksums of a backup",
 		Long: `Reads a whole backup and reports corruption by object, bytes, partition and offsets. It needs no
-cluster. It also names the records that the backup never had.
+cluster. It also names the records that the backup never had. Corruption is recorded in PLACE, so
+that the next backup copies those records again.
 Exit codes: 0 intact; 3 corrupt, or not whole with --require-whole; 1 the backup could not be read.
 
 ` + placeHelp,
@@ -67,6 +68,9 @@ Exit codes: 0 intact; 3 corrupt, or not whole with --require-whole; 1 the backup
 				}
 				for _, d := range v.Damage {
 					fmt.Fprintf(w, "\n%v\n", d)
+				}
+				if len(v.Damage) > 0 {
+					fmt.Fprintf(w, "\nonce this is recorded in the location, %s\n", repairAdvice)
 				}
 			})
 			if err == nil && (len(v.Damage) > 0 || whole && !v.Whole) {
