@@ -25,6 +25,12 @@ func (s *Store) CreateMirror(ctx context.Context, name string, m Mirror) (int64,
 	})
 }
 
+// CanCreateMirror returns why CreateMirror would refuse a definition under a free name.
+func (v *View) CanCreateMirror(name string, m Mirror) error {
+	_, err := v.changeMirror(name, Mirror{}, m)
+	return err
+}
+
 // EditMirror lets change alter a copy of a mirror's last valid value, and stores it. change may be
 // called more than once.
 func (s *Store) EditMirror(ctx context.Context, name string, change func(*Mirror) error) (int64, error) {

@@ -180,7 +180,13 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 		})
 		evidence = append(evidence, dst.evidence())
 	}
+	for _, path := range []string{"c", "c/validate"} {
+		dst.post(path, fmt.Sprintf(`{"from":[%q]}`, src.Brokers()[0]), "frozen")
+	}
 	dst.restore(evidence...)
+	for _, path := range []string{"c", "c/validate"} {
+		dst.post(path, fmt.Sprintf(`{"from":[%q],"promoted":true}`, src.Brokers()[0]), "only the controller sets")
+	}
 	src.create("b2")
 	dst.status("b", synced(2, 3))
 	dst.key("mirrors/a", `"promoted":true`)

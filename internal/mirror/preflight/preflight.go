@@ -54,7 +54,7 @@ func (t Target) Check(ctx context.Context, name string, m cluster.Mirror) (repor
 	if err := cmp.Or(t.View.MirrorLevel(), cluster.ValidateMirrorName(name)); err != nil {
 		return report.Preflight{}, fmt.Errorf("%w: %w", cluster.ErrInvalidMirror, err)
 	}
-	if err := cmp.Or(m.Validate(), t.View.CanExclude(m.Exclude)); err != nil {
+	if err := t.View.CanCreateMirror(name, m); err != nil {
 		return report.Preflight{}, err
 	}
 	if _, exists := t.View.Mirrors[name]; exists {
