@@ -193,9 +193,8 @@ var (
 var (
 	MirrorHalted = row(Kind{
 		Name: "mirror-halted", Severity: degraded, Scoped: true, Released: "mirrors halted",
-		What: "mirror $MIRROR has halted in $PARTITIONS",
-		Remedy: "raftsman mirror status $MIRROR shows the reasons; unless the source can be repaired, save the records and copy the partitions again with raftsman mirror recopy $MIRROR --save DIR, " +
-			"which empties them first, or keep their records and lose the source's later ones with raftsman mirror promote $MIRROR --topics TOPIC --force",
+		What:   "mirror $MIRROR has halted in $PARTITIONS",
+		Remedy: "$ADVICE; raftsman mirror status $MIRROR shows the cause and remedy of each partition",
 	})
 	MirrorOrphaned = row(Kind{
 		Name: "mirror-orphaned", Severity: degraded, Released: "mirrors orphaned",

@@ -71,6 +71,7 @@ func (r *healthRound) checkPartition(mirror string, p report.Partition) {
 	case p.State == report.Paused:
 	case p.State == report.Halted:
 		add(jobs.MirrorHalted, p.Reason, 0, 0)
+		(*r)[len(*r)-1].Advice = p.Remedy
 	case p.Lag == nil:
 		add(jobs.MirrorStalled, cmp.Or(p.Reason, "the source has not responded"), 0, 0)
 	case p.Synced && *p.LagSeconds > healthMaxLag.Seconds():

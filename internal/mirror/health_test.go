@@ -67,6 +67,13 @@ func testHealthOfPartition(t *testing.T) {
 	f(0, report.Partition{State: report.Promoted, Missed: 4}, "[]")
 }
 
+func TestHealthNamesTheRemedyOfAHalt(t *testing.T) {
+	var r healthRound
+	if r.checkPartition("m", report.Partition{State: report.Halted, Remedy: "delete it", Missed: 1}); r[0].Advice != "delete it" || !strings.HasPrefix(r[0].Remedy, "$ADVICE") {
+		t.Errorf("got %+v", r)
+	}
+}
+
 func TestHealthOfController(t *testing.T) { synctest.Test(t, testHealthOfController) }
 
 func testHealthOfController(t *testing.T) {

@@ -106,10 +106,10 @@ func (s *Service) askLeaders(ctx context.Context, v *cluster.View, msg recopyMes
 }
 
 func (s *Service) localRecopy(msg recopyMessage) map[int]recopy.Partition {
-	v, led, obstacles := s.opts.Store.View(), map[int]recopy.Partition{}, map[recopy.Target]string{}
+	v, led, obstacles := s.opts.Store.View(), map[int]recopy.Partition{}, map[recopy.Target]report.Partition{}
 	for _, r := range s.opts.Copier.Partitions(msg.Mirror) {
 		if r.State == report.Halted {
-			obstacles[recopy.Target{Topic: r.Topic, Partition: r.Partition}] = r.Reason
+			obstacles[recopy.Target{Topic: r.Topic, Partition: r.Partition}] = r
 		}
 	}
 	var marking sync.WaitGroup
@@ -141,7 +141,7 @@ func (s *Service) localRecopy(msg recopyMessage) map[int]recopy.Partition {
 	return led
 }
 
-func describeHalt(t cluster.Topic, target recopy.Target, now partition.MirrorProgress, obstacle string) recopy.Partition {
+func describeHalt(t cluster.Topic, target recopy.Target, now partition.MirrorProgress, obstacle report.Partition) recopy.Partition {
 	target.Halt = ""
 	p := recopy.Partition{Target: target, TopicID: t.ID, Epoch: now.Offsets.Epoch, Start: now.Offsets.Start, From: now.Offsets.Start, End: now.Offsets.HighWatermark, Recopies: now.Life}
 	switch halt, halted := now.Halt(); {
@@ -155,8 +155,8 @@ func describeHalt(t cluster.Topic, target recopy.Target, now partition.MirrorPro
 		if now.Source != t.Mirror.TopicID {
 			p.Refused = "it is not a copy of the source's topic"
 		}
-	case obstacle != "":
-		p.Reason, p.Refused = obstacle, obstacle+"; remove that cause, or destroy all of the local topic with raftsman topic delete"
+	case obstacle.Reason != "":
+		p.Reason, p.Refused = obstacle.Reason, obstacle.Reason+"; "+obstacle.Remedy
 	case now.Life == 0: // otherwise the command may be a repeat
 		p.Refused = "it has not halted"
 	}

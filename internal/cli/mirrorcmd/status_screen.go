@@ -46,8 +46,9 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 		}
 		groupTable(w, m.Groups)
 		lossTable(w, append(m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), m.SettingsLoss...), shownProblems)
-		problemLines(w, m, known, report.Halted, fmt.Sprintf("if the cause cannot be removed, save, empty and copy it again with raftsman mirror recopy %s --save DIR, or keep what it has with raftsman mirror promote %[1]s --topics TOPIC --force, which makes it writable on both clusters", m.Name))
-		problemLines(w, m, known, report.Stalled, "remove the cause; copying continues by itself")
+		// A leader of an earlier release names no remedy.
+		problemLines(w, m, known, partitions, report.Halted, "the remedy depends on the cause, and raftsman mirror recopy is only one; see Halts in docs/reference/mirrors.md")
+		problemLines(w, m, known, partitions, report.Stalled, "remove the cause; copying continues by itself")
 		if len(m.Findings) > 0 {
 			fmt.Fprintln(w)
 			findingLines(w, m.Findings, "-o json")
@@ -182,24 +183,36 @@ func groupTable(w io.Writer, groups []report.Group) {
 	})
 }
 
-// problemLines writes the reasons of a few partitions in one state, and the remedy.
-func problemLines(w io.Writer, m report.Mirror, known []report.Partition, state report.State, remedy string) {
+// problemLines writes the reasons of a few partitions in one state for each remedy, and that remedy.
+// It leaves out all but a few remedies unless all is set.
+func problemLines(w io.Writer, m report.Mirror, known []report.Partition, all bool, state report.State, fallback string) {
 	if m.States[state] == 0 {
 		return
 	}
-	fmt.Fprintln(w)
-	shown := 0
+	var remedies []string
+	examples, more := make(map[string][]report.Partition), m.States[state]
 	for _, p := range known {
-		if p.State == state && shown < shownProblems {
+		remedy := cmp.Or(p.Remedy, fallback)
+		n := len(examples[remedy])
+		if p.State != state || n == shownProblems || n == 0 && len(remedies) >= shownProblems && !all {
+			continue
+		}
+		if n == 0 {
+			remedies = append(remedies, remedy)
+		}
+		examples[remedy], more = append(examples[remedy], p), more-1
+	}
+	fmt.Fprintln(w)
+	for _, remedy := range remedies {
+		for _, p := range examples[remedy] {
 			if state == report.Stalled && p.Leader > 0 { // the cause may be on that node alone
 				p.Reason += fmt.Sprintf(" (on node %d)", p.Leader)
 			}
 			output.Cells(w, output.Bad(string(state)), fmt.Sprintf("%s/%d: %s", p.Topic, p.Partition, p.Reason))
-			shown++
 		}
+		output.Cells(w, "", "do: "+remedy)
 	}
-	if more := m.States[state] - shown; more > 0 {
+	if more > 0 {
 		output.Cells(w, output.Bad(string(state)), fmt.Sprintf("%d more: raftsman mirror status %s --partitions", more, m.Name))
 	}
-	output.Cells(w, "", "do: "+remedy)
 }

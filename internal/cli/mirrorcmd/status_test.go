@@ -45,6 +45,21 @@ func TestStatusOfManyPartitionsIsShort(t *testing.T) {
 	}
 }
 
+func TestEachHaltHasItsRemedy(t *testing.T) {
+	var known []report.Partition
+	for i := range int32(7) {
+		known = append(known, report.Partition{Topic: "a", Partition: i, State: report.Halted, Reason: "truncated", Remedy: "recopy"})
+	}
+	known = append(known, report.Partition{Topic: "b", State: report.Halted, Reason: "recreated", Remedy: "delete"})
+	m := report.Mirror{Name: "old", Summary: report.Summary{States: map[report.State]int{report.Halted: len(known)}}}
+	var out strings.Builder
+	err := output.RenderTo(&out, func(w io.Writer) { problemLines(w, m, known, false, report.Halted, "") })
+	const want = "halted a/4: truncated do: recopy halted b/0: recreated do: delete halted 2 more"
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		t.Errorf("no %q in\n%s%v", want, &out, err)
+	}
+}
+
 func TestStatusExitCode(t *testing.T) {
 	f := func(want int, mirrors ...report.Mirror) {
 		t.Helper()

@@ -29,11 +29,13 @@ func wholeBatches(data []byte, offset, end int64, limit int, check func(record.B
 		case err != nil && !first:
 			return got, nil
 		case errors.Is(err, record.ErrUnsupportedMagic):
-			return got, obstaclef("the source's batch at offset %d is corrupt, or has a message format from before Kafka 0.11: %w", next, err)
+			return got, obstaclef(batchInvalid, "the source's batch at offset %d is corrupt, or has a message format from before Kafka 0.11: %w", next, err)
 		case err != nil:
-			return got, obstaclef("the source's batch at offset %d cannot be stored: %w", next, err)
+			o := obstacle{cause: batchInvalid}
+			errors.As(err, &o) // check may know better
+			return got, obstaclef(o.cause, "the source's batch at offset %d cannot be stored: %w", next, err)
 		case b.LastOffset() < next || !first && b.BaseOffset() < next:
-			return fetched{}, obstaclef("the source's batches are corrupt: offset %d follows offset %d", b.BaseOffset(), next-1)
+			return fetched{}, obstaclef(batchInvalid, "the source's batches are corrupt: offset %d follows offset %d", b.BaseOffset(), next-1)
 		case b.LastOffset() >= end: // it was committed while the source built the response
 			return got, nil
 		case got.gap < 0 && (b.BaseOffset() > next || hasGap(b)):

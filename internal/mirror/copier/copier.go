@@ -180,7 +180,7 @@ func (c *Copier) Partitions(mirror string) (all []report.Partition) {
 		return nil
 	}
 	for _, p := range w.partitions {
-		if r, leading := p.report(w.mirror); leading {
+		if r, leading := p.report(mirror, w.mirror); leading {
 			r.Leader = c.opts.Self
 			all = append(all, r)
 		}

@@ -71,7 +71,7 @@ func (f *feed) load() bool {
 	}
 	local := f.mirror.Progress()
 	if f.leaderEpoch < local.SourceEpoch { // a deposed leader's log proves nothing
-		f.retry(obstaclef("the source's leader epoch went back from %d to %d: it may have been restored from an older copy", local.SourceEpoch, f.leaderEpoch))
+		f.retry(obstaclef(sourceBehind, "the source's leader epoch went back from %d to %d: it may have been restored from an older copy", local.SourceEpoch, f.leaderEpoch))
 		return false
 	}
 	f.first, f.next, f.last, f.stored = local.Offsets.Start, local.Offsets.HighWatermark, local.Last, local.SourcePosition
@@ -94,7 +94,7 @@ func (f *feed) retry(err error) {
 // halt stops the partition for good.
 func (f *feed) halt(reason string, held *slot) {
 	f.router.log.Error("a mirrored partition has halted", "topic", f.topic, "partition", f.index, "reason", reason,
-		"do", "save, empty and copy it again with raftsman mirror recopy, or run raftsman mirror promote --force")
+		"do", causeOf(reason, false).remedy(f.router.name, f.topic))
 	f.store(partition.MirrorStep{Halt: reason}, nil, held)
 	f.retry(errors.New(reason))
 }
@@ -125,10 +125,10 @@ func (f *feed) receive(p *kmsg.FetchResponseTopicPartition, sent time.Time, held
 	case f.truncated != "" && (err == nil || outOfRange || errors.Is(err, kerr.OffsetNotAvailable)):
 		f.halt(f.truncated, held)
 	case outOfRange: // usually the log start has risen
-		f.retry(obstaclef("the source's log does not contain offset %d", offset))
+		f.retry(obstaclef(sourceBehind, "the source's log does not contain offset %d", offset))
 		f.retryAt = time.Now().Add(retryInterval)
 	case errors.Is(err, kerr.CorruptMessage):
-		f.retry(recordsError{obstaclef("the source cannot read its batch at offset %d: it is corrupt", offset)})
+		f.retry(recordsError{obstaclef(batchInvalid, "the source cannot read its batch at offset %d: it is corrupt", offset)})
 	case errors.Is(err, kerr.KafkaStorageError):
 		f.retry(recordsError{sourceError(err)})
 	case err != nil:
@@ -221,7 +221,7 @@ func (f *feed) stepAt(offset, gap int64, position partition.SourcePosition, sent
 	// A gap after the first copy shows compaction, even if the setting has not arrived yet.
 	compacted, retention := f.compaction()
 	if behind := f.now().Sub(time.UnixMilli(position.CaughtUp)); gap >= 0 && (compacted || position.Synced) && behind > retention {
-		f.halt(fmt.Sprintf("the source compacted offset %d away, and the mirror was %v behind, more than delete.retention.ms (%v): "+
+		f.halt(fmt.Sprintf(compactedReason+" offset %d away, and the mirror was %v behind, more than delete.retention.ms (%v): "+
 			"a tombstone or a transaction marker may be missing", gap, behind.Round(time.Millisecond), retention), held)
 		return step, false
 	}
@@ -256,5 +256,11 @@ func (f *feed) inspect(data []byte, offset int64, limit int) (fetched, error) {
 	}
 	opts := &f.router.copier.opts
 	largest := opts.Replicas.LargestBatch(opts.Store.View())
-	return wholeBatches(data, offset, f.sourceEnd, limit, func(b record.Batch) error { return f.mirror.Check(b, 0, largest) })
+	return wholeBatches(data, offset, f.sourceEnd, limit, func(b record.Batch) error {
+		err := f.mirror.Check(b, 0, largest)
+		if errors.Is(err, partition.ErrRefillData) && len(b) > int(largest) {
+			return obstacle{err, batchTooLarge}
+		}
+		return err
+	})
 }

@@ -54,7 +54,7 @@ func TestStateFollowsProblems(t *testing.T) {
 				t.Errorf("got %s (%s), want %s", got, reason, want)
 			}
 		}
-		fails, blocked := func() { p.fail(errOmitted) }, func() { p.fail(obstaclef("deleted")) }
+		fails, blocked := func() { p.fail(errOmitted) }, func() { p.fail(obstaclef(topicDeleted, "deleted")) }
 		f(p.restart, freshFor, report.Starting)
 		f(func() { p.responded = true }, 0, report.Copying)
 		f(p.restart, 0, report.Starting)

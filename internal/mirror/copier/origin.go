@@ -133,7 +133,7 @@ func (f *feed) checkOrigin(start answer, retained map[named]answer) {
 func (f *feed) storeVerdict(held *slot) {
 	f.store(f.verdict, nil, held)
 	if f.stage = unverified; f.verdict.Halt != "" {
-		f.router.log.Error("a reversed partition has diverged", "topic", f.topic, "partition", f.index, "reason", f.verdict.Halt, "do", "run raftsman mirror recopy")
+		f.router.log.Error("a reversed partition has diverged", "topic", f.topic, "partition", f.index, "reason", f.verdict.Halt, "do", diverged.remedy(f.router.name, f.topic))
 		f.retry(errors.New(f.verdict.Halt))
 	}
 }

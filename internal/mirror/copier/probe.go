@@ -44,7 +44,7 @@ func (c *connection) probeStuck(ctx context.Context, feeds []*feed, idle bool, h
 		return nil
 	}
 	if len(got[0].RecordBatches) > 0 {
-		f.retry(recordsError{obstaclef("the source's batch at offset %d is corrupt: its length or offsets exceed the log", offset)})
+		f.retry(recordsError{obstaclef(batchInvalid, "the source's batch at offset %d is corrupt: its length or offsets exceed the log", offset)})
 		return nil
 	}
 	if redirected(&got[0]) {

@@ -23,9 +23,14 @@ const (
 
 // An obstacle halts a partition for as long as it lasts. Unlike a divergence, it is found again at
 // each attempt, so it is not replicated.
-type obstacle struct{ error }
+type obstacle struct {
+	error
+	cause cause
+}
 
-func obstaclef(format string, args ...any) error { return obstacle{fmt.Errorf(format, args...)} }
+func obstaclef(c cause, format string, args ...any) error {
+	return obstacle{fmt.Errorf(format, args...), c}
+}
 
 func isObstacle(err error) bool { return errors.As(err, new(obstacle)) }
 
@@ -113,7 +118,7 @@ func (p *progress) wanted() bool {
 	return local.Generation == p.generation && local.Source != "" && local.Source == p.sourceTopic && !local.Promoted && local.Halted == ""
 }
 
-func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
+func (p *progress) report(name string, m cluster.Mirror) (r report.Partition, leading bool) {
 	local := p.mirror.Progress()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,7 +141,7 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 			r.FirstAborted = &r.Aborted[0].FirstOffset
 		}
 	case report.Halted:
-		if local.Diverged {
+		if r.Remedy = p.causeLocked(local).remedy(name, p.topic); local.Diverged {
 			r.DivergedAt = new(local.DivergedAt)
 		}
 	case report.Copying:
@@ -148,6 +153,10 @@ func (p *progress) report(m cluster.Mirror) (r report.Partition, leading bool) {
 	default:
 	}
 	return r, local.Leading && local.Offsets.Epoch == p.epoch
+}
+
+func (p *progress) copiesOtherTopic(local partition.MirrorProgress) bool {
+	return local.Source != p.sourceTopic && (local.Source != "" || local.Offsets.HighWatermark > 0)
 }
 
 func (p *progress) stateLocked(local partition.MirrorProgress, m cluster.Mirror) (state report.State, reason string) {
@@ -162,7 +171,7 @@ func (p *progress) stateLocked(local partition.MirrorProgress, m cluster.Mirror)
 		return report.Halted, local.Halted
 	case local.Generation > 0 && p.sourceTopic == "": // this node's metadata does not have the reversal yet
 		return report.Starting, ""
-	case local.Source != p.sourceTopic && (local.Source != "" || local.Offsets.HighWatermark > 0):
+	case p.copiesOtherTopic(local):
 		return report.Halted, "the local partition is not a copy of the source's topic"
 	case isObstacle(p.problem) && age >= haltAfter:
 		return report.Halted, p.problem.Error()

@@ -219,15 +219,15 @@ func (m metadata) route(p *progress) (to route, err error) {
 	case !asked:
 		err = errNotAsked
 	case m.clusterID != p.sourceCluster:
-		err = obstaclef("another cluster responds at the source's address: its id is %s, not %s", m.clusterID, p.sourceCluster)
+		err = obstaclef(otherCluster, "another cluster responds at the source's address: its id is %s, not %s", m.clusterID, p.sourceCluster)
 	case errors.Is(t.err, kerr.UnknownTopicOrPartition):
-		err = obstaclef("the topic was deleted at the source")
+		err = obstaclef(topicDeleted, "the topic was deleted at the source")
 	case t.err != nil:
 		err = sourceError(t.err)
 	case t.id != p.sourceTopic:
-		err = obstaclef("the topic was deleted and recreated at the source: its id is %s, not %s", t.id, p.sourceTopic)
+		err = obstaclef(otherTopic, "the topic was deleted and recreated at the source: its id is %s, not %s", t.id, p.sourceTopic)
 	case !exists:
-		err = obstaclef("the source's topic has no such partition: add it there")
+		err = obstaclef(partitionMissing, "the source's topic has no such partition: add it there")
 	case to.addr == "":
 		err = errors.New("the partition has no leader at the source")
 	}

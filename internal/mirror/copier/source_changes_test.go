@@ -8,9 +8,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/mirror/recopy"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -76,11 +78,48 @@ func (s scene) put(value string) {
 	}
 }
 
-// haltsOn makes a change, after which the mirror must keep its records and take no more.
+// remedies has a part of the remedy for each reason that the cases expect.
+var remedies = map[string]string{
+	"truncated": "mirror recopy", "truncated to offset 2": "mirror recopy", "written again": "mirror recopy", "leader epoch 3": "mirror recopy", "spans offset 4": "mirror recopy",
+	"compacted offset 4": "raise the topic's delete.retention.ms",
+	"went back":          "topic delete", "was deleted at": "topic delete", "recreated": "topic delete",
+	"another cluster": "--from", "--wal-file-size": "--wal-file-size",
+	"offset 3 cannot be stored": "trim", "offset 4 cannot be stored: corrupt": "trim", "offset 4 is corrupt": "trim", "before Kafka 0.11": "trim",
+}
+
+// deleteCopy deletes the local topic, after which the mirror must copy the source's.
+func (s scene) deleteCopy() {
+	s.t.Helper()
+	if _, err := kadm.NewClient(s.target.Client()).DeleteTopic(s.t.Context(), s.topic); err != nil {
+		s.t.Fatal(err)
+	}
+	s.follows(func(*sourceLog) {})
+}
+
+// haltsOn makes a change, after which the mirror must keep its records and take no more. Its remedy may
+// name a recopy only if the node accepts that.
 func (s scene) haltsOn(reason string, change func(*sourceLog)) {
 	s.t.Helper()
 	s.change(change)
-	s.await(report.Halted, 0, 4, reason)
+	remedy := s.await(report.Halted, 0, 4, reason).Remedy
+	if want := remedies[reason]; want == "" || !strings.Contains(remedy, want) {
+		s.t.Errorf("the remedy is %q, want %q in it", remedy, want)
+	}
+	testwait.For(s.t, "the response to a recopy", func() error {
+		resp, err := http.Post("http://"+s.target.Member(1).Node.HTTPAddr()+"/mirrors/"+s.topic+"/recopy", "application/json", strings.NewReader("{}"))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		var listed recopy.Response
+		if err := json.NewDecoder(resp.Body).Decode(&listed); err != nil || len(listed.Partitions) != 1 {
+			return fmt.Errorf("%s: %+v, %w", resp.Status, listed, err)
+		}
+		if p := listed.Partitions[0]; (p.Halt != "") != strings.Contains(remedy, "recopy") || p.Halt == "" && !strings.HasSuffix(p.Refused, remedy) {
+			return fmt.Errorf("%+v, with the remedy %q", p, remedy)
+		}
+		return nil
+	})
 }
 
 // follows makes a change, after which the mirror must have the source's offsets.
@@ -144,8 +183,19 @@ var sourceChanges = map[string]func(scene){
 		s.haltsOn("went back", func(l *sourceLog) { l.epoch-- })
 		s.follows(func(l *sourceLog) { l.epoch++; l.add("e") })
 	},
-	"deleted":   func(s scene) { s.haltsOn("was deleted at", func(l *sourceLog) { l.topicID = [16]byte{} }) },
-	"recreated": func(s scene) { s.haltsOn("recreated", func(l *sourceLog) { l.topicID[0]++; l.add("x") }) },
+	"restored": func(s scene) {
+		s.haltsOn("went back", func(l *sourceLog) { l.epoch--; l.truncate(0); l.add("x") })
+		s.deleteCopy()
+	},
+	"deleted": func(s scene) {
+		s.haltsOn("was deleted at", func(l *sourceLog) { l.topicID = [16]byte{} })
+		s.put(fmt.Sprintf(`{"promote":{"force":true,"topics":[%q]}}`, s.topic))
+		s.await(report.Promoted, 0, 4, "")
+	},
+	"recreated": func(s scene) {
+		s.haltsOn("recreated", func(l *sourceLog) { l.topicID[0]++; l.add("x") })
+		s.deleteCopy()
+	},
 	"another-cluster": func(s scene) {
 		var right sourceLog
 		s.haltsOn("another cluster", func(l *sourceLog) {
@@ -258,7 +308,10 @@ var sourceChanges = map[string]func(scene){
 	},
 	"compacted-corrupt-length": func(s scene) { s.haltsOn("offset 4 is corrupt", func(l *sourceLog) { l.add("e")[9]++ }) },
 	"oversized":                func(s scene) { s.haltsOn("--wal-file-size", func(l *sourceLog) { l.add(strings.Repeat("x", 3<<20)) }) },
-	"old-format":               func(s scene) { s.haltsOn("before Kafka 0.11", func(l *sourceLog) { l.add("e")[16] = 1 }) },
+	"old-format": func(s scene) {
+		s.haltsOn("before Kafka 0.11", func(l *sourceLog) { l.add("e")[16] = 1; l.add("f") })
+		s.follows(func(l *sourceLog) { l.start = 5 })
+	},
 	"partial-last-batch": func(s scene) {
 		s.follows(func(l *sourceLog) {
 			for range 20 {

@@ -9,7 +9,7 @@ import { topicLink } from "./topics.js";
  * The documents of GET /mirrors. A null figure is unknown.
  * @typedef {{name: string, state: string, partition_states: Record<string, number> | null, copied: number, lag: number | null,
  *   last_known_lag: number | null, lag_seconds: number | null, missed?: number, late?: number, aborted_transactions?: number}} Summary
- * @typedef {{topic: string, partition: number, leader: number, state: string, reason?: string}} Partition
+ * @typedef {{topic: string, partition: number, leader: number, state: string, reason?: string, remedy?: string}} Partition
  * @typedef {{name: string, state: string, reason?: string}} Group
  * @typedef {{severity: string, subject?: string, message: string}} Finding
  * @typedef {{kind: string, message: string, seconds?: number, lasting?: boolean, stuck?: boolean}} Lost
@@ -194,13 +194,14 @@ export function mirror(main, query) {
   const stopped = tableOf("Halted and stalled partitions", "", /** @type {Column<Partition & {name: string}>[]} */ ([
     { title: "Partition", main: true, value: (p) => p.name }, stateColumn,
     { title: "Leader", wide: true, value: (p) => p.leader, show: (p) => nodeLink(p.leader) }, { title: "Reason", class: "prose", value: (p) => p.reason },
+    { title: "Remedy", class: "prose", value: (p) => p.remedy },
   ]));
   const groups = tableOf("Consumer groups", "No group's offsets are being copied.", /** @type {Column<Group>[]} */ ([
     { title: "Group", main: true, value: (g) => g.name }, stateColumn, { title: "Reason", class: "prose", value: (g) => g.reason },
   ]));
   const freshness = h("span"), about = h("section", { class: "card" }), list = h("ul", { class: "findings" }), findingsCard = card("Findings", list);
   const stoppedCard = card("Halted and stalled partitions", stopped.element, h("p", { class: "dim" },
-    "Stalled partitions are retried. raftsman mirror recopy saves, empties and copies halted ones again, and a forced promotion keeps their records. Large topics list only some partitions."));
+    "Stalled partitions are retried. Large topics list only some partitions."));
   const losses = h("ul", { class: "findings" }), lossCard = card("Lasting loss in a failover", losses);
   const cards = [about, stoppedCard, findingsCard, lossCard, card("Topics", topics.element),
     card("Consumer groups", groups.element, h("p", { class: "dim" }, "A group can move to this cluster once it is ready."))];
