@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -184,11 +185,11 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 		dst.post(path, fmt.Sprintf(`{"from":[%q]}`, src.Brokers()[0]), "frozen")
 	}
 	dst.restore(evidence...)
+	src.create("b2")
+	dst.status("b", synced(2, 3))
 	for _, path := range []string{"c", "c/validate"} {
 		dst.post(path, fmt.Sprintf(`{"from":[%q],"promoted":true}`, src.Brokers()[0]), "only the controller sets")
 	}
-	src.create("b2")
-	dst.status("b", synced(2, 3))
 	dst.key("mirrors/a", `"promoted":true`)
 	dst.write("a", 0, 2)
 }
