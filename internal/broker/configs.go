@@ -69,6 +69,10 @@ func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error)
 	entries := make([]config.Entry, 0, len(config.BrokerNames()))
 	for _, name := range config.BrokerNames() {
 		if e, ok := brokers.Broker(name); ok {
+			if v.Level.Level < e.Def.Level { // programs write back whatever is not read-only
+				fixed := *e.Def
+				fixed.ReadOnly, e.Def = true, &fixed
+			}
 			entries = append(entries, e.Normal())
 		}
 	}

@@ -45,7 +45,11 @@ func (a *alone) createLocked(spec kafka.CreateTopicSpec) (kafka.TopicInfo, error
 	return t, nil
 }
 
-func (a *alone) DeleteTopics(_ context.Context, topics []kafka.TopicInfo) []error {
+func (a *alone) CheckDeletionEnabled() error { return nil }
+
+func (a *alone) CheckProtection(context.Context, string) error { return nil }
+
+func (a *alone) DeleteTopics(_ context.Context, topics []kafka.TopicInfo, _ bool) []error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	errs := make([]error, len(topics))

@@ -403,6 +403,8 @@ func (b *Broker) clusterError(err error) error {
 		{cluster.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		{cluster.ErrInvalidReplicas, kerr.InvalidReplicaAssignment},
 		{budget.ErrExceeded, kerr.PolicyViolation},
+		{cluster.ErrProtected, kerr.PolicyViolation},
+		{cluster.ErrDeletionDisabled, kerr.TopicDeletionDisabled},
 		{cluster.ErrLevel, kerr.UnsupportedVersion},
 		{cluster.ErrFrozen, kerr.RequestTimedOut}, // clients give up in time and show the reason
 		{cluster.ErrUnavailable, kerr.RequestTimedOut},

@@ -184,17 +184,6 @@ func (b *Broker) registered(ctx context.Context, factor int) (live, reached int)
 	return len(b.Store.View().Nodes), b.Peers.Reached()
 }
 
-// DeleteTopics implements kafka.Administration.
-func (b *Broker) DeleteTopics(ctx context.Context, topics []kafka.TopicInfo) []error {
-	names := make([]cluster.TopicName, len(topics))
-	for i, t := range topics {
-		names[i] = cluster.TopicName{Name: t.Name, ID: uuid.UUID(t.ID).String()}
-	}
-	errs, rev := b.Store.DeleteTopics(ctx, names)
-	b.Store.CatchUp(ctx, rev)
-	return b.clusterErrors(errs)
-}
-
 func (b *Broker) clusterErrors(errs []error) []error {
 	for i := range errs {
 		errs[i] = b.clusterError(errs[i])

@@ -50,7 +50,6 @@ acls: [{allow: "User:app", topic: app-, prefixed: true, operation: all}, {allow:
 		t.Setenv("APP_PASSWORD", step[0])
 		expectLine(t, 0, document, "apply -f -", step[1])
 	}
-	expectLine(t, 0, "topics: [{name: shared}]\nacls: [{allow: 'User:app', topic: shared, operation: read}]", "apply -f -")
 	t.Setenv("APP_PASSWORD", "")
 	expectLine(t, exitcode.Usage, document, "apply -f -", "line 2: password-env: the variable APP_PASSWORD is empty")
 
@@ -61,7 +60,6 @@ acls: [{allow: "User:app", topic: app-, prefixed: true, operation: all}, {allow:
 	expectLine(t, exitcode.Refused, "topics: [{name: app-1}, {name: other}]", "apply -f -", "nothing was changed", "topic other")
 	expectLine(t, exitcode.Refused, "topics: [{name: app-1}]\nusers: [{name: friend}]", "apply -f -", "nothing was changed", "permission to change users")
 	expectLine(t, 0, "topics: [{name: app-1}]", "apply -f -", "create topic app-1")
-	expectLine(t, 0, "", "topic delete app-1 shared --dry-run", "app-1 with 1 partition would", "shared with 1 partition, but")
 }
 
 func TestApplyWithoutSecurity(t *testing.T) {

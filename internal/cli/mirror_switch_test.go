@@ -42,9 +42,12 @@ func TestCommandsOfSwitches(t *testing.T) {
 	expect(0, "mirror create east --credentials east --from "+from, "")
 	testwait.True(t, "the copy", func() bool {
 		out, _, _ := typed(t.Context(), "mirror status")
-		return strings.Contains(out, "2 copying")
+		records, _, _ := typed(t.Context(), "consume orders")
+		return strings.Contains(out, "2 copying") && records != ""
 	})
 
+	expect(exitcode.Refused, "topic trim orders --before end --dry-run", "the topic is mirrored")
+	expect(0, "topic delete orders --dry-run", "would delete")
 	expect(exitcode.Failed, "mirror switch east --source-http {dead}", "--source-http")
 	expect(exitcode.Refused, "mirror switch east --source-http {west}", "the source that you gave")
 	expect(exitcode.Refused, "mirror switch east --source-profile-file "+filepath.Join(credentials, "east.yaml"), "alter")

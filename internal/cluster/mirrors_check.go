@@ -41,6 +41,18 @@ func (v *View) CanExclude(patterns []string) error {
 	return nil
 }
 
+// CanConfigure returns an ErrInvalidMirror for topic settings that some nodes could not read.
+func (v *View) CanConfigure(settings map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if def, known := config.Topic(name); known {
+			if err := def.CheckLevel(v.Level.Level); err != nil {
+				return fmt.Errorf("%w: %w", ErrInvalidMirror, err)
+			}
+		}
+	}
+	return nil
+}
+
 func (m Mirror) check() error {
 	err := cmp.Or(checkList("from", m.From, checkAddress), checkList("topics", m.Topics, checkPattern), checkList("exclude", m.Exclude, checkPattern))
 	if m.Promote != nil {
@@ -156,6 +168,9 @@ func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
 		return last, err
 	}
 	if err := v.CanExclude(next.Exclude); err != nil && !slices.Equal(last.Exclude, next.Exclude) {
+		return last, err
+	}
+	if err := v.CanConfigure(next.Config); err != nil && !maps.Equal(last.Config, next.Config) {
 		return last, err
 	}
 	if plain := withoutUnits(next.Config); plain != nil {

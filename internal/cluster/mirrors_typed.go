@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -151,6 +152,7 @@ func (f *Fenced) completeMirror(ctx context.Context, v *View, name string) (int6
 				if m = next; v.CanExclude(m.Exclude) != nil {
 					m.Exclude = nil
 				}
+				maps.DeleteFunc(m.Config, func(name, value string) bool { return v.CanConfigure(map[string]string{name: value}) != nil })
 			}
 		}
 	}

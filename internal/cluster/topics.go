@@ -203,9 +203,19 @@ type TopicName struct{ Name, ID string }
 
 // DeleteTopics removes topics and leaves the tombstones that let nodes remove
 // their data. It returns the errors in the order of the topics, and the revision
-// from which on a view contains that. Errors: ErrTopicUnknown, ErrFrozen,
-// ErrUnavailable.
+// from which on a view contains that. Errors: ErrTopicUnknown, ErrProtected,
+// ErrDeletionDisabled, ErrFrozen, ErrUnavailable.
 func (s *Store) DeleteTopics(ctx context.Context, topics []TopicName) ([]error, int64) {
+	return s.deleteTopics(ctx, topics, false)
+}
+
+// CheckDeleteTopics returns the errors that DeleteTopics would, and deletes nothing.
+func (s *Store) CheckDeleteTopics(ctx context.Context, topics []TopicName) []error {
+	errs, _ := s.deleteTopics(ctx, topics, true)
+	return errs
+}
+
+func (s *Store) deleteTopics(ctx context.Context, topics []TopicName, validateOnly bool) ([]error, int64) {
 	edits := make([]edit, len(topics))
 	for i, n := range topics {
 		e := &edits[i]
@@ -215,6 +225,9 @@ func (s *Store) DeleteTopics(ctx context.Context, topics []TopicName) ([]error, 
 			if err != nil {
 				return nil, err
 			}
+			if err := t.CheckProtection(n.Name); err != nil || validateOnly {
+				return nil, err
+			}
 			tomb, err := Encode(s.tombstone(s.View(), n.Name, t))
 			if err != nil {
 				return nil, err
@@ -222,7 +235,7 @@ func (s *Store) DeleteTopics(ctx context.Context, topics []TopicName) ([]error, 
 			return []clientv3.Op{clientv3.OpDelete(e.key), clientv3.OpPut(s.keys.Deleted(t.ID), string(tomb))}, nil
 		}
 	}
-	rev := s.many(ctx, edits, nil)
+	rev := s.many(ctx, edits, s.deletionEnabled)
 	return wrapped(edits, "delete topic", func(i int) string { return topics[i].Name }), rev
 }
 

@@ -36,6 +36,8 @@ var errIncomplete = errors.New("the controller has not completed it yet; it neve
 
 var errUnsized = errors.New(`a new topic needs "partitions" and "replication_factor"`)
 
+var errTypedProtected = fmt.Errorf(`%w: put {} to keep it, or put {"config":{%q:false}} and wait for topic_id before you delete it`, ErrProtected, config.DeletionProtection)
+
 // checkTopicFields is checkFields for a Topic. One with "delete" is left to the controller, even
 // if it is complete otherwise.
 func checkTopicFields(value []byte) error {
@@ -80,6 +82,9 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 	case typed.Delete && (last.ID == "" || strings.HasPrefix(name, "__")):
 		return t, false, errors.New("there is no such topic to delete, or it is an internal one")
 	case typed.Delete:
+		if earlier, _ := typedConfig(last.Config, typed.Config); config.Protected(last.Config) || config.Protected(earlier) {
+			return t, false, errTypedProtected
+		}
 		return last, true, nil
 	case last.ID == "" && (typed.Partitions == nil || typed.ReplicationFactor == nil):
 		return t, false, errUnsized

@@ -27,6 +27,11 @@ func TestCompleteTopic(t *testing.T) {
 		`{"topic_id":"id","partitions":4,"replication_factor":3,"config":{"retention.ms":"1000","segment.ms":"60000"},"placed":3}`)
 	f(knownTopic, `{"partitions":5,"comment":"more load"}`, `"partitions":5`)
 	f(knownTopic, `{"delete":true,"dry_run":true}`, `unknown field "dry_run"`)
+	protected := Topic{ID: "id", Partitions: 1, ReplicationFactor: 1, Config: map[string]string{"deletion.protection.enable": "true"}}
+	f(protected, `{"delete":true}`, "is protected")
+	f(protected, `{"delete":true,"config":{"deletion.protection.enable":false}}`, "is protected")
+	f(knownTopic, `{"delete":true,"config":{"deletion.protection.enable":true}}`, "is protected") // as an overwritten put leaves it
+	f(protected, `{}`, `"deletion.protection.enable":"true"`)
 	f(knownTopic, `{"retention_ms":-1}`, `belong in "config"`)
 	f(knownTopic, `{"partitons":5}`, "did you mean")
 	f(knownTopic, `{"partitions":2}`, "can't shrink")

@@ -6,15 +6,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // DeleteTopics (key 20), versions 0-6
 //
+//	3    TOPIC_DELETION_DISABLED instead of INVALID_REQUEST
 //	4    flexible
 //	5    error messages
 //	6    topics by name or id
 //
-// Any node takes it.
+// Any node takes it. A tagged field can name a topic whose deletion is only checked.
 
 func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
@@ -24,6 +27,10 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		t := kmsg.NewDeleteTopicsRequestTopic()
 		t.Topic = kmsg.StringPtr(name)
 		topics = append(topics, t)
+	}
+	previewed, preview := clientutil.PreviewedTopic(req)
+	if preview {
+		topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &previewed}}
 	}
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	var infos []TopicInfo
@@ -54,10 +61,13 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		if err == nil && InternalTopic(info.Name) {
 			err = errInternalTopic(info.Name)
 		}
-		if err == nil {
+		if unknownTopic(codeOf(err)) { // as in Kafka
+			err = cmp.Or(s.backend.CheckDeletionEnabled(), err)
+		}
+		if err == nil && !preview {
 			err = x.mutate(len(info.Partitions), x.version >= 5)
 		}
-		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
+		rt.ErrorCode, rt.ErrorMessage = deletionCode(err, x.version), messageOf(err)
 		if t.Topic == nil && rt.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			rt.ErrorMessage = messageOf(kerr.TopicAuthorizationFailed) // without the topic's name
 		}
@@ -70,12 +80,20 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 	if len(infos) == 0 {
 		return resp
 	}
-	for i, err := range s.backend.DeleteTopics(ctx, infos) {
+	for i, err := range s.backend.DeleteTopics(ctx, infos, preview) {
 		s.unexpected(x, infos[i].Name, err)
 		rt := &resp.Topics[at[i]]
-		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
+		rt.ErrorCode, rt.ErrorMessage = deletionCode(err, x.version), messageOf(err)
 	}
 	return resp
+}
+
+func deletionCode(err error, version int16) int16 {
+	code := codeOf(err)
+	if code == kerr.TopicDeletionDisabled.Code && version < 3 {
+		return kerr.InvalidRequest.Code
+	}
+	return code
 }
 
 // namedTopic finds a topic by its name, or by its id without one.

@@ -1,11 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // DeleteRecords (key 21), versions 0-2 (KIP-107)
@@ -15,7 +18,7 @@ import (
 // The partition's leader raises its log start; -1 is the high watermark. An
 // offset below the log start changes nothing. The answer comes when that is
 // committed, so that it survives the leader, with the log start as the low
-// watermark. It does not wait in the reader.
+// watermark. It does not wait in the reader. A tagged field asks for the message of an error.
 
 // maxDeletes bounds how many partitions of one request are being changed at a
 // time.
@@ -33,11 +36,12 @@ func (s *Server) deleteRecords(ctx context.Context, x *exchange, req *kmsg.Delet
 			rt := kmsg.NewDeleteRecordsResponseTopic()
 			rt.Topic = t.Topic
 			rt.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
+			protection := sync.OnceValue(func() error { return s.backend.CheckProtection(ctx, t.Topic) })
 			for j := range t.Partitions {
 				slots <- struct{}{}
 				wg.Go(func() {
 					defer func() { <-slots }()
-					rt.Partitions[j] = s.deletePartition(ctx, x, t.Topic, &t.Partitions[j])
+					rt.Partitions[j] = s.deletePartition(ctx, x, t.Topic, &t.Partitions[j], protection)
 				})
 			}
 			resp.Topics = append(resp.Topics, rt)
@@ -47,7 +51,7 @@ func (s *Server) deleteRecords(ctx context.Context, x *exchange, req *kmsg.Delet
 	})
 }
 
-func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition) kmsg.DeleteRecordsResponseTopicPartition {
+func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition, protection func() error) kmsg.DeleteRecordsResponseTopicPartition {
 	rp := kmsg.NewDeleteRecordsResponseTopicPartition()
 	rp.Partition, rp.LowWatermark = p.Partition, -1
 	part, err := s.authorizedPartition(x, topic, p.Partition)
@@ -62,9 +66,15 @@ func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string,
 		part, err = s.partition(topic, p.Partition)
 	}
 	if err == nil {
-		rp.LowWatermark, err = part.DeleteRecords(ctx, p.Offset)
+		offset, protected := p.Offset, protection()
+		if protected != nil {
+			offset = 0 // deletes nothing, but finds the other refusals, so that nobody lifts the protection in vain
+		}
+		rp.LowWatermark, err = part.DeleteRecords(ctx, offset)
+		err = cmp.Or(err, protected)
 	}
 	if err != nil {
+		clientutil.ExplainTrim(p, &rp, *messageOf(err))
 		rp.LowWatermark = -1
 		s.partitionFailed(x, topic, err)
 	}

@@ -43,7 +43,9 @@ func (x *exchange) auditTopics(response kmsg.Response, note auditNote) bool {
 		}
 	case *kmsg.DeleteTopicsResponse:
 		for _, t := range resp.Topics {
-			note(auth.Topic(*cmp.Or(t.Topic, new(""))), t.ErrorCode, "")
+			if _, preview := clientutil.PreviewedTopic(x.change.(*kmsg.DeleteTopicsRequest)); !preview {
+				note(auth.Topic(*cmp.Or(t.Topic, new(""))), t.ErrorCode, "")
+			}
 		}
 	case *kmsg.CreatePartitionsResponse:
 		for _, t := range resp.Topics {
@@ -52,9 +54,11 @@ func (x *exchange) auditTopics(response kmsg.Response, note auditNote) bool {
 			}
 		}
 	case *kmsg.DeleteRecordsResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				note(auth.Topic(t.Topic), p.ErrorCode, "partition %d now starts at %d", p.Partition, p.LowWatermark)
+		for i, t := range resp.Topics {
+			for j, p := range t.Partitions {
+				if !clientutil.PreviewsTrim(&x.change.(*kmsg.DeleteRecordsRequest).Topics[i].Partitions[j]) {
+					note(auth.Topic(t.Topic), p.ErrorCode, "partition %d now starts at %d", p.Partition, p.LowWatermark)
+				}
 			}
 		}
 	default:

@@ -19,7 +19,11 @@ type Administration interface {
 	CreateTopics(ctx context.Context, specs []CreateTopicSpec) []CreatedTopic
 	// DeleteTopics deletes the topics that the infos are about, not others that
 	// have their names by now.
-	DeleteTopics(ctx context.Context, topics []TopicInfo) []error
+	DeleteTopics(ctx context.Context, topics []TopicInfo, validateOnly bool) []error
+	// CheckDeletionEnabled returns TOPIC_DELETION_DISABLED if this node knows of delete.topic.enable=false.
+	CheckDeletionEnabled() error
+	// CheckProtection returns POLICY_VIOLATION for a topic that may not be trimmed. It can block for a second.
+	CheckProtection(ctx context.Context, topic string) error
 	// CreatePartitions gives topics more partitions.
 	CreatePartitions(ctx context.Context, specs []CreatePartitionsSpec, validateOnly bool) []error
 

@@ -110,7 +110,11 @@ func (b *memBackend) entriesLocked(set map[string]string) (entries []config.Entr
 	return entries
 }
 
-func (b *memBackend) DeleteTopics(_ context.Context, topics []TopicInfo) []error {
+func (b *memBackend) CheckDeletionEnabled() error { return nil }
+
+func (b *memBackend) CheckProtection(context.Context, string) error { return nil }
+
+func (b *memBackend) DeleteTopics(_ context.Context, topics []TopicInfo, _ bool) []error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	errs := make([]error, len(topics))

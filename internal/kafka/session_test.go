@@ -192,7 +192,7 @@ func TestFetchSessionTopicsChange(t *testing.T) {
 	}
 	const unknown = "id77/0 UNKNOWN_TOPIC_ID"
 	want("there", "[]", "["+unknown+"]")
-	if errs := r.back.DeleteTopics(t.Context(), []TopicInfo{info}); errs[0] != nil {
+	if errs := r.back.DeleteTopics(t.Context(), []TopicInfo{info}, false); errs[0] != nil {
 		t.Fatal(errs[0])
 	}
 	want("deleted", "[t/0 UNKNOWN_TOPIC_OR_PARTITION]", "[id1/0 UNKNOWN_TOPIC_OR_PARTITION "+unknown+"]")

@@ -84,13 +84,19 @@ type benchTopic struct {
 
 // topic finds the topic of the arguments, or makes one; remove deletes that again.
 func (b *benchFlags) topic(cmd *cobra.Command, args []string) (t benchTopic, remove func() error, err error) {
-	err = b.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+	err = b.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
 		if len(args) == 1 {
 			d, err := cmdutil.TopicMetadata(ctx, adm, args[0])
 			t = benchTopic{args[0], int32(len(d.Partitions)), false}
 			return err
 		}
-		t = benchTopic{"raftsman-bench-" + strings.ToLower(rand.Text()[:8]), b.partitions, true}
+		name := "raftsman-bench-" + strings.ToLower(rand.Text()[:8])
+		if !b.keep {
+			if err := kafkacmd.CheckTemporaryTopic(ctx, client, name); err != nil {
+				return fmt.Errorf("%w; or name an existing topic, or give --keep", err)
+			}
+		}
+		t = benchTopic{name, b.partitions, true}
 		if resp, err := adm.CreateTopic(ctx, b.partitions, b.replicas, nil, t.name); err != nil {
 			return fmt.Errorf("create topic %q: %w", t.name, clientutil.Explain(err, resp.ErrMessage))
 		}

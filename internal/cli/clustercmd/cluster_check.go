@@ -43,7 +43,8 @@ each, waits until all replicas are in sync, and deletes the topic. Each node of 
 must also be ready, not decommissioned, and in the same cluster. Failures are retried
 until --timeout, so the cluster may still be starting.
 
-Exit codes: 0 passed; 1 not passed in time; 2 usage; 3 the nodes are in different clusters.`,
+Exit codes: 0 passed; 1 not passed in time; 2 usage; 3 the nodes are in different clusters,
+or delete.topic.enable is false.`,
 		Example: `  raftsman cluster check
   raftsman cluster check --nodes vm1:8080,vm2:8080,vm3:8080 --timeout 5m`,
 		Args: cmdutil.NoArgs,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
@@ -46,6 +47,9 @@ func (t *checkTopic) exercise(cmd *cobra.Command, of checkResult) error {
 			if err := checkBroker(ctx, client, node, of.ClusterID); err != nil {
 				return fmt.Errorf("the Kafka port of node %d: %w", node, err)
 			}
+		}
+		if err := kafkacmd.CheckTemporaryTopic(ctx, client, t.name); err != nil {
+			return err
 		}
 		if err := t.create(ctx, client, of.Nodes); err != nil {
 			return fmt.Errorf("create topic %s: %w", t.name, err)

@@ -121,6 +121,10 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 			return err
 		}
 	}
+	if (len(f.destroyed) > 0 || f.dryRun) && f.store.require && f.store.mayLeaveBehind(r.Uploaded) {
+		return errors.Join(output.Render(cmd, f.format, r, r.table),
+			errors.New("uploaded records may be left behind, so nothing was changed: follow the report, or omit --require-tiered-storage"))
+	}
 	if len(f.destroyed) == 0 || f.dryRun {
 		if err := output.Render(cmd, f.format, r, r.table); err != nil || f.dryRun {
 			return err
@@ -130,10 +134,6 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 			missing = append(missing, fmt.Sprint(m.Node))
 		}
 		return exitcode.Invalid(fmt.Errorf("nothing was changed; if the data of the missing replicas is permanently lost, name each of their nodes with --destroyed %s", strings.Join(missing, ",")))
-	}
-	if f.store.require && f.store.mayLeaveBehind(r.Uploaded) {
-		return errors.Join(output.Render(cmd, f.format, r, r.table),
-			errors.New("uploaded records may be left behind, so nothing was changed: follow the report, or omit --require-tiered-storage"))
 	}
 	if err := f.confirm(cmd, r); err != nil {
 		return err

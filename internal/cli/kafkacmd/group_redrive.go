@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
@@ -70,7 +71,7 @@ concurrent run can append it twice.`,
 				if result, err = redrive.Run(cmd.Context(), client, opts); err != nil { // it may outlast ctx
 					return fmt.Errorf("redrive group %q: %w", opts.Group, err)
 				}
-				return nil
+				return checkAppends(cmd.Context(), adm, result)
 			})
 			if errors.Is(err, redrive.ErrMissing) || errors.Is(err, redrive.ErrNoTopic) {
 				err = exitcode.With(exitcode.Refused, err)
@@ -78,7 +79,7 @@ concurrent run can append it twice.`,
 			if result.Partitions == nil {
 				return err
 			}
-			return cmp.Or(err, output.Render(cmd, format, result, func(w io.Writer) { redriveTable(w, result) }))
+			return cmp.Or(err, output.Render(cmd, format, result, func(w io.Writer) { redriveTable(w, result, err != nil) }))
 		},
 	}
 	f := cmd.Flags()
@@ -121,7 +122,26 @@ func checkRedrive(ctx context.Context, adm *kadm.Client, opts redrive.Options) e
 	return nil
 }
 
-func redriveTable(w io.Writer, r redrive.Result) {
+// checkAppends fails a preview whose copies the user may not write.
+func checkAppends(ctx context.Context, adm *kadm.Client, r redrive.Result) error {
+	ctx, cancel := context.WithTimeout(kadm.WithAuthorizedOps(ctx), cmdutil.AdminTimeout)
+	defer cancel()
+	for _, p := range r.Partitions {
+		if r.Executed || p.Appended == 0 {
+			continue
+		}
+		t, err := cmdutil.TopicMetadata(ctx, adm, p.Topic)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(t.AuthorizedOperations, kadm.OpWrite) {
+			return fmt.Errorf("append the copies to topic %q: %w", p.Topic, kerr.TopicAuthorizationFailed)
+		}
+	}
+	return nil
+}
+
+func redriveTable(w io.Writer, r redrive.Result, refused bool) {
 	var letters, redriven, appended int64
 	output.Heading(w, "TOPIC", "PARTITION", "LETTERS", "REDRIVEN", "DUPLICATES", "APPENDED", "SKIPPED", "MISSING", "REMAINING", "EARLIER")
 	for _, p := range r.Partitions {
@@ -144,6 +164,8 @@ func redriveTable(w io.Writer, r redrive.Result) {
 	}
 	if letters == 0 {
 		fmt.Fprintf(w, "%s has no letters to give back\n", r.DeadLetterTopic)
+	} else if !r.Executed && refused {
+		fmt.Fprintln(w, "nothing was changed")
 	} else if !r.Executed {
 		fmt.Fprintln(w, "nothing was changed; add --execute to apply this")
 	}

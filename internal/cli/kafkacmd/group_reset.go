@@ -70,12 +70,14 @@ with new delivery counts.`,
 				if err != nil {
 					return err
 				}
+				apply := g.CheckReset
 				if execute {
-					if err := g.CommitReset(ctx, client, resets); errors.Is(err, kerr.NonEmptyGroup) {
-						return exitcode.With(exitcode.Refused, err)
-					} else if err != nil {
-						return err
-					}
+					apply = g.CommitReset
+				}
+				if err := apply(ctx, client, resets); errors.Is(err, kerr.NonEmptyGroup) {
+					return exitcode.With(exitcode.Refused, err)
+				} else if err != nil {
+					return err
 				}
 				return output.Render(cmd, format, output.ListOf(resets), func(w io.Writer) {
 					output.Heading(w, "TOPIC", "PARTITION", "FROM", "TO")

@@ -10,10 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -65,12 +67,22 @@ func newTopicDelete() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&choice.tolerant, "if-exists", false, "succeed if there is no such topic")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted if the ACLs allow it, and delete nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted, and delete nothing")
 	choice.bind(cmd, &kafka)
 	confirm.Bind(cmd)
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
+}
+
+// CheckTemporaryTopic refuses to create a topic that delete.topic.enable=false would keep for ever.
+// It leaves other errors to the creation.
+func CheckTemporaryTopic(ctx context.Context, client *kgo.Client, name string) error {
+	err := clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}.CheckDelete(ctx, name)
+	if errors.Is(err, kerr.TopicDeletionDisabled) {
+		return exitcode.Refusef("the command's temporary topic could not be deleted afterwards: %w", err)
+	}
+	return nil
 }
 
 // deleted is what topic delete and group delete show.
@@ -97,6 +109,11 @@ type deletionPreview struct {
 
 func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deletionPreview, error) {
 	preview := deletionPreview{deleted: deleted{Name: call.name}}
+	err := call.topics.CheckDelete(ctx, call.name)
+	undecided := errors.Is(err, clientutil.ErrNoPreview) // releases up to 0.4.0
+	if err != nil && !undecided && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return preview, fmt.Errorf("delete topic %q: %w", call.name, err)
+	}
 	t, err := cmdutil.TopicMetadata(kadm.WithAuthorizedOps(ctx), call.adm, call.name)
 	switch {
 	case tolerant && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
@@ -107,7 +124,7 @@ func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deleti
 		return preview, exitcode.Refusef("topic %q is internal, and cannot be deleted", call.name)
 	}
 	preview.WouldDelete, preview.Partitions = true, len(t.Partitions)
-	if !slices.Contains(t.AuthorizedOperations, kadm.OpDelete) { // no API tells of that permission on the cluster
+	if undecided && !slices.Contains(t.AuthorizedOperations, kadm.OpDelete) { // no API tells of that permission on the cluster
 		preview.caveat = ", but you lack delete on the topic, so that needs delete on the cluster"
 	}
 	return preview, nil

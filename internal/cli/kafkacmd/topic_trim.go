@@ -69,22 +69,15 @@ func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
 		return err
 	}
 	var records int64
-	offsets := make(kadm.Offsets)
+	before := make(map[int32]int64)
 	for _, p := range plan {
 		if records += p.To - p.From; p.To > p.From {
-			offsets.Add(kadm.Offset{Topic: topic, Partition: p.Partition, At: p.To})
+			before[p.Partition] = p.To
 		}
 	}
-	if records > 0 && !t.check {
-		if err := t.confirm.Confirm(cmd, fmt.Sprintf("Permanently delete up to %s of topic %s?", output.Plural(records, "record", "records"), topic)); err != nil {
+	if records > 0 {
+		if err := t.trim(cmd, topic, before, records); err != nil {
 			return err
-		}
-		if err := t.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
-			return clientutil.DeleteRecords(ctx, adm, client, offsets)
-		}); errors.Is(err, kerr.PolicyViolation) {
-			return fmt.Errorf("trim topic %q: %w", topic, err)
-		} else if err != nil {
-			return fmt.Errorf("trim topic %q: %w; raftsman topic describe shows where each partition begins now", topic, err)
 		}
 	}
 	return output.Render(cmd, t.format, plan, func(w io.Writer) {
@@ -96,6 +89,30 @@ func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
 			fmt.Fprintln(w, "nothing was deleted")
 		}
 	})
+}
+
+// trim deletes the records, or with --dry-run has the leaders check that.
+func (t *topicTrim) trim(cmd *cobra.Command, topic string, before map[int32]int64, records int64) error {
+	if !t.check {
+		if err := t.confirm.Confirm(cmd, fmt.Sprintf("Permanently delete up to %s of topic %s?", output.Plural(records, "record", "records"), topic)); err != nil {
+			return err
+		}
+	}
+	err := t.kafka.AdminWith(cmd, nil, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) error {
+		topics := clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}
+		if t.check {
+			return topics.CheckTrim(ctx, topic, before)
+		}
+		_, err := topics.Trim(ctx, topic, before)
+		return err
+	})
+	switch {
+	case err == nil:
+		return nil
+	case t.check || errors.Is(err, kerr.PolicyViolation):
+		return fmt.Errorf("trim topic %q: %w", topic, err)
+	}
+	return fmt.Errorf("trim topic %q: %w; raftsman topic describe shows where each partition begins now", topic, err)
 }
 
 func (t *topicTrim) plan(ctx context.Context, adm *kadm.Client, topic string, where clientutil.Where) (plan []trimmed, err error) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,14 +13,14 @@ import (
 const resumesDeletions = "retention and compaction may pause until then, and then destroy what the new value or its default does not keep"
 
 // invalidConfigs finds configurations that were written into etcd by hand and have no
-// effect, because their names are unknown or their values invalid.
+// effect, because their names are unknown, their values invalid, or the feature level too low.
 func invalidConfigs(in *Input) []Finding {
 	var keys, why []string
 	check := func(rel string, set map[string]string, find func(string) (*config.Def, bool)) {
 		for _, name := range slices.Sorted(maps.Keys(set)) {
 			if d, known := find(name); !known {
 				keys, why = append(keys, in.Base+rel), append(why, in.Reader.aboutKey(rel, fmt.Sprintf("unknown configuration %q", name)))
-			} else if err := d.Check(set[name]); err != nil {
+			} else if err := cmp.Or(d.Check(set[name]), d.CheckLevel(in.View.Level.Level)); err != nil {
 				keys, why = append(keys, in.Base+rel), append(why, in.Reader.aboutKey(rel, err.Error()))
 			}
 		}

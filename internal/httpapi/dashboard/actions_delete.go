@@ -51,16 +51,15 @@ func emptyTopic(ctx context.Context, c *call, in deletionRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	adm, err := c.d.kafka.admin()
-	if err != nil {
+	if _, err := c.d.kafka.admin(); err != nil { // it connects the client
 		return nil, err
 	}
-	ends := make(kadm.Offsets)
+	ends := make(map[int32]int64)
 	for p := range t.Partitions {
-		ends.Add(kadm.Offset{Topic: in.Topic, Partition: p, At: -1}) // the high watermark
+		ends[p] = -1 // the high watermark
 	}
-	adm.SetTimeoutMillis(int32(actionTimeout.Milliseconds()))
-	return nil, c.audit(auth.Topic(in.Topic), "delete all records", clientutil.DeleteRecords(ctx, adm, c.d.kafka.client, ends))
+	_, err = topicsOf(c.d.kafka.client).Trim(ctx, in.Topic, ends)
+	return nil, c.audit(auth.Topic(in.Topic), "delete all records", err)
 }
 
 type groupRequest struct {

@@ -52,6 +52,9 @@ func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
 	}
 	if in.Plan == nil {
 		plan, err := previewReset(ctx, c, adm, in, offsets.At)
+		if err == nil {
+			err = g.CheckReset(ctx, c.d.kafka.client, plan)
+		}
 		return map[string]any{"plan": plan}, err
 	}
 	var detail []string

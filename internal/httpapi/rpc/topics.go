@@ -10,7 +10,6 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/google/uuid"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -178,7 +177,6 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 	if len(req.Msg.Before) == 0 {
 		return nil, refuse(connect.CodeInvalidArgument, "before is empty: name an offset for each partition that is meant")
 	}
-	offsets := make(kadm.Offsets)
 	for p, before := range req.Msg.Before {
 		if err := checkPartition(&info, p); err != nil {
 			return nil, err
@@ -186,22 +184,11 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 		if before < -1 {
 			return nil, refuse(connect.CodeInvalidArgument, "partition %d: offset %d; use -1 for all records", p, before)
 		}
-		offsets.AddOffset(info.Name, p, before, -1)
 	}
-	deleted, err := h.g.admin.DeleteRecords(ctx, offsets)
+	starts, err := clientutil.Topics{Client: h.g.admin.kgo, Timeout: topicTimeout}.Trim(ctx, info.Name, req.Msg.Before)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("topic %s, %w", info.Name, err)
 	}
-	resp := &v1.DeleteRecordsResponse{Starts: make(map[int32]int64)}
-	for p := range req.Msg.Before {
-		d, ok := deleted.Lookup(info.Name, p)
-		if !ok {
-			return nil, refuse(connect.CodeUnavailable, "topic %s, partition %d: no node has answered; retry", info.Name, p)
-		}
-		if d.Err != nil {
-			return nil, fmt.Errorf("topic %s, partition %d: %w", info.Name, p, d.Err)
-		}
-		resp.Starts[p] = d.LowWatermark
-	}
+	resp := &v1.DeleteRecordsResponse{Starts: starts}
 	return connect.NewResponse(resp), nil
 }

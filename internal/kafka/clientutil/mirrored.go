@@ -18,10 +18,13 @@ func MarkMirrored(p *kmsg.ListOffsetsResponseTopicPartition, why string) {
 	p.UnknownTags.Set(tagMirrored, []byte(why))
 }
 
+// sealedPhrase is in the result of WhyReadOnly for a sealed partition. Its text is part of the protocol.
+const sealedPhrase = "is sealed for a switch"
+
 const whyTimeout = 5 * time.Second
 
 // WhyReadOnly asks a partition's leader which mirror makes it refuse writes. It returns "" if none does.
-// DeleteRecords has no message for its errors, and the client drops those of Produce.
+// The client drops the messages of Produce's errors.
 func WhyReadOnly(ctx context.Context, client kmsg.Requestor, topic string, partition int32) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, whyTimeout)
 	defer cancel()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,6 +44,39 @@ func PlanReset(committed kadm.OffsetResponses, limits Limits, to Where, chosen m
 	return resets, nil
 }
 
+// CheckReset returns the refusal that CommitReset would meet in a group without members. It changes nothing.
+func (g Group) CheckReset(ctx context.Context, client *kgo.Client, resets []Reset) error {
+	// A node authorizes the group and the topic before it finds that there is no partition -1.
+	// Share groups need the same permissions.
+	probes := make(kadm.Offsets)
+	for _, r := range resets {
+		if _, seen := probes[r.Topic]; seen {
+			continue
+		}
+		probes.Add(kadm.Offset{Topic: r.Topic, Partition: -1, LeaderEpoch: -1})
+		if why, err := WhyReadOnly(ctx, client, r.Topic, r.Partition); err != nil {
+			return fmt.Errorf("check topic %q: %w", r.Topic, err)
+		} else if strings.Contains(why, sealedPhrase) {
+			return g.resetError(g.sealedError(r.Topic))
+		}
+	}
+	resp, err := kadm.NewClient(client).CommitOffsets(ctx, g.Name, probes)
+	for _, o := range resp.Sorted() {
+		if !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
+			err = cmp.Or(err, o.Err)
+		}
+	}
+	return g.resetError(err)
+}
+
+// sealedError has the code with which a coordinator refuses offsets of a sealed topic.
+func (g Group) sealedError(topic string) error {
+	if g.Type == Share {
+		return Explain(kerr.PolicyViolation, "topic "+topic+" is sealed for a switch: finish or cancel raftsman mirror switch first")
+	}
+	return kerr.UnknownTopicOrPartition
+}
+
 // CommitReset carries out a plan. It fails with kerr.NonEmptyGroup if the group has members.
 func (g Group) CommitReset(ctx context.Context, client *kgo.Client, resets []Reset) (err error) {
 	offsets := make(kadm.Offsets)
@@ -55,6 +89,10 @@ func (g Group) CommitReset(ctx context.Context, client *kgo.Client, resets []Res
 		resp, failed := kadm.NewClient(client).CommitOffsets(ctx, g.Name, offsets)
 		err = cmp.Or(failed, resp.Error())
 	}
+	return g.resetError(err)
+}
+
+func (g Group) resetError(err error) error {
 	if errors.Is(err, kerr.UnknownMemberID) {
 		return explained{cause: kerr.NonEmptyGroup, text: fmt.Sprintf("group %q now has members: stop them first", g.Name)}
 	}

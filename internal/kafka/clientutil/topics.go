@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -63,6 +62,30 @@ func (t Topics) Delete(ctx context.Context, name string, id [16]byte) error {
 	return Code(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
+// tagPreview is a tagged field of DeleteTopics, with a topic's name. The request lists no topics, so a broker
+// that ignores the field deletes nothing.
+const tagPreview = 10005
+
+// ErrNoPreview says that a broker cannot check a deletion without making it.
+var ErrNoPreview = errors.New("the broker cannot preview a deletion")
+
+// CheckDelete returns the error that Delete would, or ErrNoPreview. It deletes nothing.
+func (t Topics) CheckDelete(ctx context.Context, name string) error {
+	req := kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: t.millis()}
+	req.UnknownTags.Set(tagPreview, []byte(name))
+	resp, err := req.RequestWith(ctx, t.Client)
+	if err != nil || len(resp.Topics) != 1 {
+		return cmp.Or(err, ErrNoPreview)
+	}
+	return Code(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+}
+
+// PreviewedTopic returns the topic of a request from CheckDelete.
+func PreviewedTopic(req *kmsg.DeleteTopicsRequest) (name string, ok bool) {
+	value, ok := tagValue(&req.UnknownTags, tagPreview)
+	return string(value), ok && len(req.Topics)+len(req.TopicNames) == 0
+}
+
 func (t Topics) millis() int32 { return int32(t.Timeout.Milliseconds()) }
 
 // ConfigChanges lists the changes that set some settings and reset others to their defaults. A nil
@@ -104,19 +127,4 @@ func TopicConfig(ctx context.Context, adm *kadm.Client, topic string) ([]kadm.Co
 		return nil, cmp.Or(err, errNoAnswer)
 	}
 	return all[0].Configs, Explain(all[0].Err, all[0].ErrMessage)
-}
-
-// DeleteRecords deletes the records before some offsets. After an error, some may be deleted.
-func DeleteRecords(ctx context.Context, adm *kadm.Client, client kmsg.Requestor, before kadm.Offsets) error {
-	resp, err := adm.DeleteRecords(ctx, before)
-	for _, p := range resp.Sorted() {
-		if err == nil && errors.Is(p.Err, kerr.PolicyViolation) {
-			why, unknown := WhyReadOnly(ctx, client, p.Topic, p.Partition)
-			if unknown != nil {
-				why = "it must not be mirrored, and its cleanup.policy must include delete"
-			}
-			return Explain(p.Err, cmp.Or(why, "its cleanup.policy must include delete"))
-		}
-	}
-	return cmp.Or(err, resp.Error())
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ type Op struct {
 // Change is what is to become of one resource's configuration.
 type Change struct {
 	Ops []Op
-	// Replace drops whatever Ops do not set, as AlterConfigs does.
+	// Replace drops whatever Ops do not set, as AlterConfigs does, except for protection against deletion.
 	Replace bool
 }
 
@@ -46,7 +47,7 @@ func (b Brokers) AlterTopic(set map[string]string, c Change) (map[string]string,
 	}
 	known := maps.Clone(next)
 	maps.DeleteFunc(known, func(name, value string) bool { // another version has set it
-		return topicDefs[name] == nil || name == RemoteStorage && value == set[name]
+		return topicDefs[name] == nil || (name == RemoteStorage || name == DeletionProtection) && value == set[name]
 	})
 	return next, b.CheckTopic(known)
 }
@@ -107,7 +108,7 @@ func (c Change) ReadOnly() (names []string) {
 func (c Change) CheckLevel(level int) (err error) {
 	for _, op := range c.Ops {
 		if d, ok := Broker(op.Name); ok && op.Kind != Delete && err == nil {
-			err = d.checkLevel(level)
+			err = d.CheckLevel(level)
 		}
 	}
 	return err
@@ -118,7 +119,7 @@ func (c Change) sets(name string) bool {
 }
 
 func (c Change) apply(set map[string]string, find func(string) (*Def, bool), resource string, inherited func(string) string) (map[string]string, error) {
-	next := make(map[string]string, len(set)+len(c.Ops))
+	next := protections(set)
 	if !c.Replace {
 		maps.Copy(next, set)
 	}
@@ -170,15 +171,15 @@ func edited(items, by []string, kind OpKind) []string {
 	return items
 }
 
-// CheckTopic refuses settings of a topic that are unknown, invalid, or at odds
-// with each other.
+// CheckTopic refuses settings of a topic that are unknown, invalid, of a higher feature level,
+// or at odds with each other.
 func (b Brokers) CheckTopic(set map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d, ok := Topic(name)
 		if !ok {
 			return invalid("Unknown topic config name: %s", name)
 		}
-		if err := d.Check(set[name]); err != nil {
+		if err := cmp.Or(d.Check(set[name]), d.CheckLevel(b.level())); err != nil {
 			return err
 		}
 	}

@@ -39,7 +39,7 @@ type Def struct {
 	Unset bool
 	// Hidden is listed only where it is set: Kafka 4 does not list it either.
 	Hidden bool
-	// Level is the feature level from which a broker configuration can be set. Below it, some node may ignore it.
+	// Level is the feature level from which it can be set. Below it, some node may ignore it.
 	Level int
 
 	valid  func(string) error  // after the type's own check
@@ -79,7 +79,8 @@ func Unsets(name, value string) bool {
 	return ok && d.Unset && !d.ReadOnly && !strings.HasPrefix(name, "log.retention.") && strings.TrimSpace(value) == ""
 }
 
-func (d *Def) checkLevel(level int) error {
+// CheckLevel refuses to set the configuration in a cluster below its feature level.
+func (d *Def) CheckLevel(level int) error {
 	if level < d.Level {
 		return invalid("%s needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", d.Name, d.Level)
 	}

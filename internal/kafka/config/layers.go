@@ -49,6 +49,13 @@ type Layer struct {
 // value counting: of the node, of all nodes, static.
 type Brokers []Layer
 
+func (b Brokers) level() (level int) {
+	for _, l := range b {
+		level = max(level, l.Level)
+	}
+	return level
+}
+
 // check refuses what counts as not set: etcd holds whatever somebody has written there.
 // What flags say was checked by their node, which may allow more.
 func (l Layer) check(name string) error {
@@ -62,7 +69,7 @@ func (l Layer) check(name string) error {
 	if d.ReadOnly {
 		return invalid("The broker config %s is read only", name)
 	}
-	return cmp.Or(d.checkLevel(l.Level), d.Check(l.Values[name]))
+	return cmp.Or(d.CheckLevel(l.Level), d.Check(l.Values[name]))
 }
 
 // Ignored says of each value that counts as not set what is wrong with it.

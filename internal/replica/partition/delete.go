@@ -6,7 +6,7 @@ import (
 )
 
 // ErrPolicy refuses DeleteRecords for a topic that is only compacted.
-var ErrPolicy = errors.New("can not be deleted due to the configured policy")
+var ErrPolicy = errors.New("can not be deleted due to the configured policy: the topic's cleanup.policy must include delete")
 
 // DeleteRecords raises the log start to offset, or to the high watermark for -1,
 // and returns the log start once that is committed and applied here. The log

@@ -1,0 +1,77 @@
+package clientutil
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tagTrimMessage is a tagged field of a partition in DeleteRecords. It is empty in a request, and has the
+// message of an error in the response.
+const tagTrimMessage = 10005
+
+// ExplainTrim adds an error's message to a response, if the request asks for it.
+func ExplainTrim(req *kmsg.DeleteRecordsRequestTopicPartition, resp *kmsg.DeleteRecordsResponseTopicPartition, message string) {
+	if hasTag(&req.UnknownTags, tagTrimMessage) {
+		resp.UnknownTags.Set(tagTrimMessage, []byte(message))
+	}
+}
+
+// PreviewsTrim reports whether a request is like those of CheckTrim.
+func PreviewsTrim(req *kmsg.DeleteRecordsRequestTopicPartition) bool {
+	return req.Offset == 0 && hasTag(&req.UnknownTags, tagTrimMessage)
+}
+
+// Trim deletes the records before some offsets, by partition, and returns the new log starts. The offset -1
+// is the high watermark. After an error, some records may be deleted.
+func (t Topics) Trim(ctx context.Context, topic string, before map[int32]int64) (starts map[int32]int64, _ error) {
+	asked := kmsg.DeleteRecordsRequestTopic{Topic: topic}
+	for index, offset := range before {
+		p := kmsg.DeleteRecordsRequestTopicPartition{Partition: index, Offset: offset}
+		p.UnknownTags.Set(tagTrimMessage, nil)
+		asked.Partitions = append(asked.Partitions, p)
+	}
+	req := kmsg.DeleteRecordsRequest{TimeoutMillis: t.millis(), Topics: []kmsg.DeleteRecordsRequestTopic{asked}}
+	resp, err := req.RequestWith(ctx, t.Client)
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(before) {
+		return nil, cmp.Or(err, errNoAnswer)
+	}
+	starts = make(map[int32]int64)
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode == kerr.PolicyViolation.Code { // no retry helps, whatever the other partitions say
+			return nil, t.trimError(ctx, topic, &p)
+		}
+		starts[p.Partition], err = p.LowWatermark, cmp.Or(err, t.trimError(ctx, topic, &p))
+	}
+	return starts, err
+}
+
+// CheckTrim returns the error that Trim would. It trims before offset 0, which deletes nothing.
+func (t Topics) CheckTrim(ctx context.Context, topic string, before map[int32]int64) error {
+	nothing := make(map[int32]int64, len(before))
+	for index := range before {
+		nothing[index] = 0
+	}
+	_, err := t.Trim(ctx, topic, nothing)
+	return err
+}
+
+func (t Topics) trimError(ctx context.Context, topic string, p *kmsg.DeleteRecordsResponseTopicPartition) error {
+	err := kerr.ErrorForCode(p.ErrorCode)
+	if err == nil {
+		return nil
+	}
+	message, explained := tagValue(&p.UnknownTags, tagTrimMessage)
+	if !explained && errors.Is(err, kerr.PolicyViolation) { // releases up to 0.4.0
+		why, unknown := WhyReadOnly(ctx, t.Client, topic, p.Partition)
+		if unknown != nil {
+			why = "it must not be mirrored, and its cleanup.policy must include delete"
+		}
+		message = []byte(cmp.Or(why, "its cleanup.policy must include delete"))
+	}
+	return fmt.Errorf("partition %d: %w", p.Partition, Explain(err, string(message)))
+}
