@@ -169,6 +169,8 @@ type chosen struct {
 	Topic
 	into     string
 	untiered bool // the cluster has refused its tiered storage
+	// unprotected is set if the cluster cannot protect a topic against deletion.
+	unprotected bool
 }
 
 func (r *restorer) choose() (all []chosen, err error) {
@@ -314,6 +316,11 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 			continue
 		}
 		err := r.makeTopic(ctx, t)
+		if _, forced := r.opts.Config[config.DeletionProtection]; !forced && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.DeletionProtection) {
+			r.opts.Note(fmt.Sprintf("topic %s is restored without protection against deletion: %v", t.into, err))
+			r.topics[i].unprotected = true
+			err = r.makeTopic(ctx, r.topics[i])
+		}
 		if _, forced := r.opts.Config[config.RemoteStorage]; !forced && config.Tiered(t.Config) && errors.Is(err, kerr.InvalidConfig) {
 			refusal := err
 			r.topics[i].untiered = true
@@ -356,6 +363,9 @@ func (r *restorer) config(t chosen) map[string]string {
 	maps.Copy(set, t.Config)
 	if t.untiered || !config.Tiered(set) {
 		delete(set, config.RemoteStorage)
+	}
+	if t.unprotected {
+		delete(set, config.DeletionProtection)
 	}
 	maps.Copy(set, r.opts.Config)
 	return set

@@ -88,7 +88,7 @@ func TestSwitchNamesLossesAndConsumers(t *testing.T) {
 	expectLine(t, exitcode.Refused, "", line, "retention.bytes goes from unlimited to 1", "mirror set east --unset retention.bytes")
 	expectLine(t, 0, "", "mirror set east --unset retention.bytes")
 	expectLine(t, 0, "", line, `group "billing" is still in use on the former primary`)
-	awaitLine(t, "cluster health"+atEast, "group billing is in use on this former primary")
+	awaitLine(t, "cluster health"+atEast, `group "billing" is in use on this former primary`)
 	expectLine(t, 0, "", "consume orders", "old")
 }
 

@@ -2,8 +2,10 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
@@ -38,9 +40,9 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 			err = denied
 		} else if err == nil {
 			entries, err = s.backend.DescribeConfigs(resource)
-			if resource.Type == ConfigTopic && clientutil.AsksForMirror(req) {
-				s.backend.MirrorHold(resource.Name).AddTo(&rr)
-			}
+		}
+		if r.ResourceType == kmsg.ConfigResourceTypeTopic && (err == nil || errors.Is(err, kerr.UnknownTopicOrPartition)) && clientutil.AsksForMirror(req) {
+			s.backend.MirrorHold(r.ResourceName).AddTo(&rr)
 		}
 		s.unexpected(x, r.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
