@@ -92,7 +92,7 @@ func (s *survey) decide(ctx context.Context, all []Manifest) (err error) {
 	s.decisions = s.opts.decide(backups)
 	for i, d := range ifIntact {
 		if d.Keep && !s.decisions[i].Keep {
-			s.decisions[i].Keep, s.decisions[i].Reason = true, d.Reason
+			s.decisions[i].Keep, s.decisions[i].Reason = true, "in case the finding of corruption is outdated"
 		}
 	}
 	return nil

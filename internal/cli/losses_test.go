@@ -101,6 +101,26 @@ func TestFailbackNamesWhatFollowingDeletes(t *testing.T) {
 	expectLine(t, 0, "", "mirror promote east --force", "topic orders may lose records")
 	expectLine(t, 0, "", "topic trim orders --before end")
 	line := "mirror switch east --source-http " + east.Member(1).Node.HTTPAddr()
-	expectLine(t, exitcode.Refused, "", line, "at the former primary, topic orders may lose records")
-	expectLine(t, 0, "", line+" --accept-loss", "in 1 of 1 partition")
+	expectLine(t, exitcode.Refused, "", line, "at the former primary, topic orders may lose records", "will delete 1 offsets of topic orders")
+	expectLine(t, 0, "", "topic config set orders retention.ms=-1")
+	expectLine(t, 0, "", line, "will delete 1 offsets of topic orders", "in 1 of 1 partition")
+}
+
+func TestRemediesWorkWithoutTheSource(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create orders gone -p 1"+atEast)
+	expectLine(t, 0, "old\n", "produce orders"+atEast)
+	expectLine(t, 0, "", "mirror create east --config retention.ms=1h --from "+east.Brokers()[0])
+	awaitLine(t, "mirror status", "2 copying")
+	expectLine(t, 0, "", "topic delete gone"+atEast)
+	awaitLine(t, "mirror status", "retention.ms=1h begins to delete records at the promotion, and the source's value is unknown (topics: gone)")
+	east.Stop(1)
+	expectLine(t, 0, "", "mirror set east --unset retention.ms")
+	expectLine(t, 0, "", "mirror promote east --force --topics orders")
+	expectLine(t, 0, "", "topic config get orders retention.ms", "7d")
+
+	expectLine(t, 0, "", "mirror set east --config cleanup.policy=compact,delete", "topic copies of mirror east may lose records")
+	expectLine(t, 0, "", "mirror set east --config retention.ms=2h")
+	expectLine(t, 0, "", "mirror promote east --force", "retention.ms=2h begins to delete")
+	expectLine(t, 0, "", "topic config get gone retention.ms", "2h")
 }

@@ -18,6 +18,26 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
+func TestRestoreBelowTheLevelOfProtection(t *testing.T) {
+	clitest.ClearEnv(t)
+	quick, dir := func(cfg *node.Config) { cfg.DrainTimeout = -1 }, t.TempDir()
+	t.Setenv("RAFTSMAN_HTTP", testcluster.Start(t, 1, quick).Member(1).Node.HTTPAddr())
+	expectLine(t, 0, "", "topic create orders -p 1 -c deletion.protection.enable=true")
+	expectLine(t, 0, "old\n", "produce orders")
+	expectLine(t, 0, "", "backup create "+dir)
+
+	older := testcluster.Start(t, 0, quick)
+	for key, value := range map[string]string{"meta": `{"cluster_id":"00000000-0000-4000-8000-000000000001","epoch":1,"format":1}`, "level": `{"level":7}`} {
+		_, err := older.Etcd.Client(t).Put(t.Context(), "/raftsman/test/"+key, value)
+		expect.NoError(t, err)
+	}
+	older.Reserve(1)
+	older.StartAll()
+	t.Setenv("RAFTSMAN_HTTP", older.Member(1).Node.HTTPAddr())
+	expectLine(t, 0, "", "backup restore "+dir, "restored without protection against deletion")
+	expectLine(t, 0, "", "consume orders", "old")
+}
+
 // bothRefuse runs a command with and without --dry-run.
 func bothRefuse(t *testing.T, line string, says ...string) {
 	t.Helper()

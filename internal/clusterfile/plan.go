@@ -89,6 +89,7 @@ func newPlan(want *Document, have *state, opts Options, caller string) (*Plan, P
 		p.planGroup(name)
 	}
 	p.planAccess()
+	p.checkOwnAccess()
 	p.planLosses()
 	return &p.Plan, p.refused
 }

@@ -23,7 +23,6 @@ func (p *planner) planAccess() {
 		p.refused.addf(slices.Min(slices.Collect(maps.Values(p.want.acls))), "the cluster runs without security, so it has no ACLs: start it with --secure, or remove the section acls")
 	} else if p.want.acls != nil {
 		p.planACLs()
-		p.checkOwnAccess()
 	}
 	for _, entity := range union(p.want.quotas, p.have.quotas, byPath) {
 		p.planQuota(entity)
@@ -83,34 +82,6 @@ func (p *planner) planACLs() {
 	}
 	if kept > 0 {
 		p.Warnings.addf(0, "the cluster keeps ACLs that are not in the file (%d); --prune deletes them, and with --dry-run lists them", kept)
-	}
-}
-
-// checkOwnAccess refuses a plan that would take the caller's right to finish it. It follows the order of stages.
-func (p *planner) checkOwnAccess() {
-	c, acls := p.have.caller, maps.Clone(p.have.acls)
-	mayAlter := func() bool {
-		return c.Granted(auth.NewPolicy(nil, slices.Collect(maps.Keys(acls)), nil), auth.Alter, auth.Cluster())
-	}
-	if c == nil || !mayAlter() {
-		return
-	}
-	for _, stage := range []struct {
-		acls  []step[auth.ACL]
-		users int
-	}{
-		{acls: p.addedACLs[auth.Deny]}, {users: len(p.removedUsers)}, {acls: p.addedACLs[auth.Allow]},
-		{acls: p.removedACLs[auth.Allow]}, {acls: p.removedACLs[auth.Deny]}, {users: len(p.passwords)},
-	} {
-		if len(stage.acls)+stage.users > 0 && !mayAlter() {
-			p.refused.addf(0, "the file takes alter on the cluster from you (%s) before its last changes, which need it: allow it in the file, or apply the file as another user", c.Principal)
-			return
-		}
-		for _, s := range stage.acls {
-			if acls[s.request] = 0; s.Action == remove {
-				delete(acls, s.request)
-			}
-		}
 	}
 }
 

@@ -5,7 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/losses"
 )
@@ -35,6 +37,48 @@ func (p *planner) planLosses() {
 	for _, text := range losses.Overrides(before.Brokers, after.Brokers, after.Topics) {
 		p.Warnings.addf(p.want.cluster.line, "%s", text)
 	}
+}
+
+// checkOwnAccess refuses a plan that would take a permission from the caller before a change that needs it.
+func (p *planner) checkOwnAccess() {
+	c, acls := p.have.caller, maps.Clone(p.have.acls)
+	if c == nil {
+		return
+	}
+	first := auth.NewPolicy(nil, slices.Collect(maps.Keys(acls)), nil)
+	policy := first
+	for _, stage := range p.stages() {
+		for _, change := range stage.changes() {
+			if op, r := permissionFor(change); c.Granted(first, op, r) && !c.Granted(policy, op, r) && (op != auth.Create || !c.Granted(policy, op, auth.Cluster())) {
+				p.refused.addf(0, "the file takes %s on %s from you (%s) before a change that needs it: allow it in the file, or apply the file as another user", op, r, c.Principal)
+				return
+			}
+		}
+		if b, ok := stage.(batches[auth.ACL]); ok && len(b.steps) > 0 {
+			for _, s := range b.steps {
+				if acls[s.request] = 0; s.Action == remove {
+					delete(acls, s.request)
+				}
+			}
+			policy = auth.NewPolicy(nil, slices.Collect(maps.Keys(acls)), nil)
+		}
+	}
+}
+
+func permissionFor(c Change) (auth.Operation, auth.Resource) {
+	switch {
+	case c.Kind == "user", c.Kind == "acl":
+		return auth.Alter, auth.Cluster()
+	case c.Kind == "group":
+		return auth.AlterConfigs, auth.Group(c.Name)
+	case c.Kind != "topic":
+		return auth.AlterConfigs, auth.Cluster()
+	case c.Action == create:
+		return auth.Create, auth.Topic(c.Name)
+	case strings.HasPrefix(c.Details[0], "partitions:"):
+		return auth.Alter, auth.Topic(c.Name)
+	}
+	return auth.AlterConfigs, auth.Topic(c.Name)
 }
 
 func topicSettings(topics map[string]topic) map[string]losses.Settings {

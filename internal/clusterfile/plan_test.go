@@ -201,7 +201,7 @@ acls: [{allow: "User:b-app", topic: a-t, operation: read}, {allow: "User:a-app",
 func TestCallerCanFinishThePlan(t *testing.T) {
 	f := func(principal, want, refusal, loss string) {
 		t.Helper()
-		have := stateOf(t, `acls: [{allow: "`+principal+`", cluster: true, operation: alter}]`)
+		have := stateOf(t, `acls: [{allow: "`+principal+`", cluster: true, operation: [alter, alter-configs]}]`)
 		have.caller = &auth.Standing{Caller: auth.Caller{Principal: "User:CN=ci"}}
 		p, refused := newPlan(parse(t, want), have, Options{Prune: true}, "")
 		for _, c := range [][2]string{{refused.Error(), refusal}, {p.Losses.Error(), loss}} {
@@ -212,7 +212,9 @@ func TestCallerCanFinishThePlan(t *testing.T) {
 	}
 	const newUser = "\nusers: [{name: new}]"
 	f("User:CN=ci", "acls: []"+newUser, "", "")
+	f("User:CN=ci", `acls: [{deny: "User:*", topic: t, operation: read}]`+newUser, "", "")
+	f("User:CN=ci", `acls: [{deny: "User:*", cluster: true, operation: alter-configs}]`+"\nquotas: [{user: a, producer-byte-rate: 1}]", "takes alter-configs on cluster", "lose your own access")
 	f("User:*", "acls: []", "", "lose your own access")
-	f("User:*", "acls: []"+newUser, "takes alter on the cluster", "lose your own access")
-	f("User:CN=ci", `acls: [{deny: "User:*", cluster: true, operation: alter}]`+newUser, "takes alter on the cluster", "lose your own access")
+	f("User:*", "acls: []"+newUser, "takes alter on cluster", "lose your own access")
+	f("User:CN=ci", `acls: [{deny: "User:*", cluster: true, operation: alter}]`+newUser, "takes alter on cluster", "lose your own access")
 }

@@ -242,7 +242,7 @@ var (
 	MirrorLeftBehind = row(Kind{
 		Name: "mirror-consumer-left-behind", Severity: info, Scoped: true,
 		What:   "group $GROUP is in use on this former primary, and its commits do not reach the source of mirror $MIRROR",
-		Remedy: "restart its consumers with the primary's addresses, where they repeat what they have processed here; if it is meant to read here, delete the group on the primary",
+		Remedy: "restart its consumers with the primary's addresses, where they repeat what they have processed here; if it is meant to read here, delete the group on the primary, which destroys only its offsets there",
 	})
 	MirrorLossStuck = MirrorIncomplete.timed(slow, 0)
 )

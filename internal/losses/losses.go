@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -52,14 +53,14 @@ func settingLosses(before, after State) []Loss {
 }
 
 func clusterLosses(before, after config.Brokers) (all []Loss) {
-	check := func(kind Kind, effect, setting string, loses func(from, to string) bool) {
-		from, _ := before.Broker(setting)
-		if to, _ := after.Broker(setting); loses(from.Value, to.Value) {
-			all = append(all, Loss{Kind: kind, effect: effect, Setting: setting, From: from.Value, To: to.Value})
-		}
+	from, _ := before.Broker(config.OffsetsRetention)
+	if to, _ := after.Broker(config.OffsetsRetention); shorter(from.Value, to.Value) {
+		all = append(all, Loss{Kind: Offsets, effect: "groups may lose offsets", Setting: config.OffsetsRetention, From: from.Value, To: to.Value})
 	}
-	check(Offsets, "groups may lose offsets", config.OffsetsRetention, shorter)
-	check(Protection, "topics can be deleted", config.DeleteTopicEnable, turnedOn)
+	disables := func(l config.Layer) bool { return config.DeletionDisabled(l.Values, featurelevel.Protection) } // no layer overrides that
+	if slices.ContainsFunc(before, disables) && !slices.ContainsFunc(after, disables) {
+		all = append(all, Loss{Kind: Protection, effect: "topics can be deleted", Setting: config.DeleteTopicEnable, From: "false", To: "true"})
+	}
 	return all
 }
 

@@ -50,6 +50,7 @@ func TestBetween(t *testing.T) {
 	f("t:deletion.protection.enable=true", "", Protection, "from true to false")
 	f("c:delete.topic.enable=false", "", Protection, "topics can be deleted: delete.topic.enable goes from false to true")
 	f("", "c:delete.topic.enable=false t:deletion.protection.enable=true", "", "")
+	f("c:delete.topic.enable=false", "c:delete.topic.enable=false n:delete.topic.enable=true", "", "")
 	f("", "c:offsets.retention.minutes=60", Offsets, "from 7d to 1h")
 
 	f("dlq:topic.name=a", "", DeadLetters, `topic.name goes from a to ""`)

@@ -44,12 +44,14 @@ type follower struct {
 	pausedAt  time.Time      // of the last round in a pause
 	behind    []report.Group // see groupsBehind
 	brokers   source.Brokers
+	synced    source.Cluster // the last reading whose settings were copied
+	applied   int64          // the revision of the key whose settings the topics have
 
 	// term.mu guards these.
 	observed   observation
 	freshUntil time.Time
-	readAt     time.Time       // of observed.Reading
-	settings   *sourceSettings // nil before the first reading
+	readAt     time.Time // of observed.Reading
+	settings   sourceSettings
 	meter      meter
 	opened     map[string]int64 // see openedIn
 }
@@ -139,10 +141,7 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 	}
 	if r.compared {
 		r.result.Reading, f.readAt = r.reading(), time.Now()
-		if err == nil {
-			f.settings = &sourceSettings{r.source, f.brokers.Values, f.offsets.ShareSettings()}
-		}
-		r.result.Reading.Interval = (time.Since(began) + rest).Seconds()
+		f.settings = sourceSettings{f.synced, f.brokers.Values, f.offsets.ShareSettings()}
 	} else if last := f.observed.Reading; last != nil {
 		r.result.Reading = new(*last)
 		r.result.Reading.Interrupted = true
@@ -159,6 +158,7 @@ func (r *round) skipsSource() bool {
 
 // advance does a round's work. It returns the source's errors, and reports the others as findings.
 func (r *round) advance(ctx context.Context) (err error) {
+	r.applyDefinition(ctx)
 	if r.settlePromotion(ctx); ctx.Err() != nil || r.skipsSource() || r.mirror.Dormant() {
 		return nil
 	}

@@ -108,14 +108,12 @@ func (t *term) measure(ctx context.Context) {
 
 func (t *term) observation(mirror string) observation {
 	o, settings := t.lastRound(mirror)
-	if settings != nil {
-		v := t.opts.Store.View()
-		o.SettingsLoss = t.plannerOf(v, mirror, v.Mirrors[mirror]).settingsLoss(settings)
-	}
+	v := t.opts.Store.View()
+	o.SettingsLoss = t.plannerOf(v, mirror, v.Mirrors[mirror]).settingsLoss(settings)
 	return o
 }
 
-func (t *term) lastRound(mirror string) (o observation, settings *sourceSettings) {
+func (t *term) lastRound(mirror string) (o observation, settings sourceSettings) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if f := t.followers[mirror]; f != nil {

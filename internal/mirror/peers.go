@@ -29,6 +29,7 @@ type request struct {
 	Observe string          `json:"observe,omitempty"` // asks the controller what it knows of this mirror
 	Probe   *cluster.Mirror `json:"probe,omitempty"`   // asks a node for the SourceError that it meets
 	Copies  []string        `json:"copies,omitempty"`  // asks a node what these topics had copied at their promotion
+	Starts  []string        `json:"starts,omitempty"`  // asks a node where the logs of these topics start
 }
 
 // progress has the partitions that one node leads, by local topic id.
@@ -158,6 +159,9 @@ func supersedes(r, other report.Partition) bool {
 func (s *Service) respond(req request) *observation {
 	if len(req.Copies) > 0 {
 		return &observation{Copied: s.localCopies(req.Copies)}
+	}
+	if len(req.Starts) > 0 {
+		return &observation{Starts: s.localStarts(req.Starts)}
 	}
 	if req.Probe != nil {
 		o := new(observation)

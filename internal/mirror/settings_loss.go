@@ -1,15 +1,11 @@
 package mirror
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
@@ -18,11 +14,26 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
 
-// sourceSettings are the last known ones. They outlive the source, and are not changed once they are shared.
+// sourceSettings are the last known ones, or zero. They outlive the source, and are not changed once they are shared.
 type sourceSettings struct {
 	cluster source.Cluster
 	brokers map[string]string
 	groups  map[string]losses.Settings
+}
+
+// topics returns the source of each mirrored topic. Where that is unknown, the copy's own settings stand in for it.
+func (p planner) topics(src source.Cluster) (known, unknown []source.Topic) {
+	for _, name := range activeTopics(p.view, p.name) {
+		here := p.view.Topics.Get(name)
+		if t := src.Topic(name); t != nil && t.Err == nil && copies(here.Mirror, p.name, src.ID, *t) {
+			known = append(known, *t)
+		} else if here.Mirror.State != cluster.TopicSealed {
+			copied := maps.Clone(here.Config)
+			maps.DeleteFunc(copied, func(name, _ string) bool { return !config.Mirrored(name) })
+			unknown = append(unknown, source.Topic{Name: name, Config: copied})
+		}
+	}
+	return known, unknown
 }
 
 // A settingLoss is an entry of the controller's, which does not know the partitions' contents.
@@ -32,17 +43,17 @@ type settingLoss struct {
 }
 
 // settingsLoss compares the source's settings with those that a promotion would put into effect here. It uses
-// the mirror's definition and not the stored topics, so that a correction counts at once.
-func (p planner) settingsLoss(src *sourceSettings) []settingLoss {
+// the mirror's definition and not the stored topics, so that a correction counts at once: see applyDefinition.
+func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 	before := losses.State{Topics: map[string]losses.Settings{}, Groups: src.groups}
 	before.Brokers = append(config.Brokers{{Source: config.StaticBroker, Values: src.brokers}}, p.brokers...)
 	after := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}, Groups: map[string]losses.Settings{}}
-	for _, t := range src.cluster.Topics {
-		if here := p.view.Topics.Get(t.Name); t.Err == nil && here.Mirror.Active() && copies(here.Mirror, p.name, src.cluster.ID, t) {
-			next, _ := p.settings(here, t)
-			next[config.ReplicationFactor] = strconv.Itoa(int(here.ReplicationFactor))
-			before.Topics[t.Name], after.Topics[t.Name] = settingsOf(t), next
-		}
+	known, unknown := p.topics(src.cluster)
+	for _, t := range known {
+		here := p.view.Topics.Get(t.Name)
+		next, _ := p.settings(here, t)
+		next[config.ReplicationFactor] = strconv.Itoa(int(here.ReplicationFactor))
+		before.Topics[t.Name], after.Topics[t.Name] = settingsOf(t), next
 	}
 	for name, there := range src.groups {
 		overrides, _ := p.view.GroupConfigs[name].Split(p.name)
@@ -59,6 +70,29 @@ func (p planner) settingsLoss(src *sourceSettings) []settingLoss {
 			e.Above = config.Number(l.To)
 		}
 		all = append(all, e)
+	}
+	return append(all, p.beginningRetention(unknown)...)
+}
+
+// beginningRetention names the limits that a promotion would put into effect for topics whose source is unknown.
+func (p planner) beginningRetention(topics []source.Topic) (all []settingLoss) {
+	before := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	after := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	for _, t := range topics {
+		after.Topics[t.Name], _ = p.settings(p.view.Topics.Get(t.Name), t)
+		before.Topics[t.Name] = maps.Clone(after.Topics[t.Name])
+		before.Topics[t.Name]["retention.ms"], before.Topics[t.Name]["retention.bytes"] = "-1", "-1"
+	}
+	limits := map[string][]string{}
+	for _, l := range losses.Between(before, after) {
+		limit := l.Setting + "=" + config.Readable(l.Setting, l.To)
+		limits[limit] = append(limits[limit], l.Name)
+	}
+	for _, limit := range slices.Sorted(maps.Keys(limits)) {
+		setting, _, _ := strings.Cut(limit, "=")
+		all = append(all, settingLoss{Lost: report.Lost{Kind: report.LostUnknown, Topics: limits[limit], Count: int64(len(limits[limit])),
+			Message: fmt.Sprintf("%s begins to delete records at the promotion, and the source's value is unknown (topics: %s); to keep all records, first run raftsman mirror set %s --config %s=-1",
+				limit, strings.Join(limits[limit], ", "), p.name, setting)}})
 	}
 	return all
 }
@@ -107,41 +141,22 @@ func lostBy(l losses.Loss) report.Lost {
 	return e
 }
 
+// compacts reports whether compaction causes a topic's loss. Unlike retention, it does not wait for a promotion.
+func compacts(l losses.Loss) bool {
+	return l.Setting == "delete.retention.ms" || l.Setting == "min.compaction.lag.ms" ||
+		l.Setting == "cleanup.policy" && slices.Contains(config.Items(l.To), "compact") && !slices.Contains(config.Items(l.From), "compact")
+}
+
 func (p planner) remedy(l losses.Loss) string {
 	switch _, overridden := p.mirror.Config[l.Setting]; {
 	case l.Of == losses.Group:
 		return fmt.Sprintf("raftsman group config unset %s %s", l.Name, l.Setting)
 	case l.Of == losses.Cluster:
 		return fmt.Sprintf("raftsman cluster config set %s=%s", l.Setting, l.From)
+	case overridden && compacts(l):
+		return fmt.Sprintf("raftsman mirror set %s --unset %s; compaction has already begun, so while the source works, also delete the topic here to copy it again", p.name, l.Setting)
 	case overridden:
 		return fmt.Sprintf("raftsman mirror set %s --unset %s", p.name, l.Setting)
 	}
 	return fmt.Sprintf("raftsman mirror set %s --config %s=%s", p.name, l.Setting, l.From)
-}
-
-// followingLoss returns what this cluster's topics may lose by following a primary that has already applied its
-// own settings, because a mirror follows the log start. It is lasting unless the primary has deleted nothing yet.
-func followingLoss(ctx context.Context, client *kgo.Client, v *cluster.View, brokers config.Brokers, primary source.Cluster) (all report.Loss) {
-	before := losses.State{Brokers: brokers, Topics: map[string]losses.Settings{}}
-	after := losses.State{Brokers: brokers, Topics: map[string]losses.Settings{}}
-	for _, t := range primary.Topics {
-		if here, exists := v.Topics.Lookup(t.Name); exists && t.Err == nil {
-			before.Topics[t.Name], after.Topics[t.Name] = here.Config, t.Config
-		}
-	}
-	for _, l := range losses.Between(before, after) {
-		if l.Kind.Destroys() && config.Mirrored(l.Setting) {
-			e := lostBy(l)
-			e.Lasting, e.Message = !strings.HasPrefix(l.Setting, "retention.") || !startsAtZero(ctx, client, l.Name), "at the former primary, "+e.Message+"; to keep them, first run raftsman backup create there"
-			all = append(all, e)
-		}
-	}
-	return all
-}
-
-func startsAtZero(ctx context.Context, client *kgo.Client, topic string) bool {
-	starts, err := kadm.NewClient(client).ListStartOffsets(ctx, topic)
-	all := err == nil
-	starts.Each(func(o kadm.ListedOffset) { all = all && o.Err == nil && o.Offset == 0 })
-	return all
 }

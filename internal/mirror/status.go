@@ -17,14 +17,13 @@ const maxListed = 10
 
 // An observation is the part of a mirror's status that only the controller knows.
 type observation struct {
-	SourceError string           `json:"source_error,omitempty"`
-	Waiting     []string         `json:"waiting,omitempty"`
-	Groups      []report.Group   `json:"groups,omitempty"`
-	GroupsRead  bool             `json:"groups_read,omitempty"`
-	Findings    []report.Finding `json:"findings,omitempty"`
-	Reading     *loss.Reading    `json:"reading,omitempty"` // an earlier release sends none
-	// SettingsLoss is nil while the source's settings are unknown.
-	SettingsLoss []settingLoss `json:"settings_loss"`
+	SourceError  string           `json:"source_error,omitempty"`
+	Waiting      []string         `json:"waiting,omitempty"`
+	Groups       []report.Group   `json:"groups,omitempty"`
+	GroupsRead   bool             `json:"groups_read,omitempty"`
+	Findings     []report.Finding `json:"findings,omitempty"`
+	Reading      *loss.Reading    `json:"reading,omitempty"` // an earlier release sends none
+	SettingsLoss []settingLoss    `json:"settings_loss"`     // an earlier release sends none
 	// Ends are the last known ones of paused, promoting and promoted topics.
 	Ends  source.Ends `json:"ends,omitempty"`
 	Fresh bool        `json:"fresh,omitempty"` // the source has just reported Ends
@@ -33,6 +32,7 @@ type observation struct {
 	Gain float64  `json:"gain,omitempty"` // by how much the lag falls per second
 
 	Copied copiedEnds `json:"copied,omitempty"` // the response to request.Copies
+	Starts logStarts  `json:"starts,omitempty"` // and to request.Starts
 }
 
 // measure adds the source's end to the report of a partition whose leader does not fetch.

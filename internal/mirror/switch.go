@@ -121,7 +121,7 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 	slices.Sort(site.Topics)
 	err := firstError(s.CheckNodes(ctx, site.Mirror))
 	if err == nil {
-		err = s.tryReverse(ctx, v, name, &site)
+		err = s.tryReverse(ctx, v, name, req.Switch.Failback, &site)
 	}
 	if err != nil {
 		site.Obstacle = explainTimeout(err, site.Mirror).Error()
@@ -130,7 +130,7 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 }
 
 // tryReverse adds what the reverse mirror's user sees to a site. It fails if the user cannot copy a topic, or the ACLs.
-func (s *Service) tryReverse(ctx context.Context, v *cluster.View, name string, site *switchover.Site) error {
+func (s *Service) tryReverse(ctx context.Context, v *cluster.View, name string, failback bool, site *switchover.Site) error {
 	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	m := site.Mirror
@@ -153,8 +153,8 @@ func (s *Service) tryReverse(ctx context.Context, v *cluster.View, name string, 
 		found, err = acls.Check(ctx, client, v, name, m)
 		err = cmp.Or(err, firstError(found))
 	}
-	if err == nil {
-		site.SettingsLoss = followingLoss(ctx, client, v, s.opts.Replicas.Configs(v), c)
+	if err == nil && failback {
+		site.SettingsLoss, err = s.failbackLoss(ctx, client, v, c)
 	}
 	return err
 }

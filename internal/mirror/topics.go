@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -16,13 +18,35 @@ import (
 // in which its topics need none of that.
 func (r *round) syncTopics(ctx context.Context) {
 	p := r.planner()
-	r.plan = p.plan(r.source)
+	r.plan, r.synced = p.plan(r.source), r.source
 	r.accountForNamesakes(ctx)
 	if len(r.plan.update) > 0 {
 		r.update(ctx, p, r.plan.update)
 	}
 	if protected := r.syncACLs(ctx, r.plan.create); len(protected) > 0 {
 		r.create(ctx, p, protected)
+	}
+}
+
+// applyDefinition gives the topics a changed definition's settings without the source, so that a correction
+// reaches them in a pause, and before a forced promotion.
+func (r *round) applyDefinition(ctx context.Context) {
+	if r.applied == r.mirror.ModRevision {
+		return
+	}
+	p, failures := r.planner(), len(r.result.Findings)+len(r.result.Waiting)
+	changed := slices.DeleteFunc(slices.Concat(p.topics(r.synced)), func(t source.Topic) bool {
+		next, _ := p.settings(p.view.Topics.Get(t.Name), t)
+		return maps.Equal(next, p.view.Topics.Get(t.Name).Config)
+	})
+	for i := range changed {
+		changed[i].Partitions = 0 // they wait for the source
+	}
+	if len(changed) > 0 {
+		r.update(ctx, p, changed)
+	}
+	if len(r.result.Findings)+len(r.result.Waiting) == failures {
+		r.applied = r.mirror.ModRevision
 	}
 }
 

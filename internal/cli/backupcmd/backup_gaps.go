@@ -31,7 +31,7 @@ func (r backupRow) unrepaired() string {
 }
 
 func (r backupRow) corrupt() string {
-	return fmt.Sprintf("backup %s was found corrupt in %s; %s", r.ID, offsetRanges(r.Corrupt), repairAdvice)
+	return fmt.Sprintf("backup %s was found corrupt in %s; unless a later backup is intact, %s", r.ID, offsetRanges(r.Corrupt), repairAdvice)
 }
 
 const repairAdvice = "raftsman backup create makes an intact backup of what the cluster still has"

@@ -57,6 +57,7 @@ func (d *definition) create(cmd *cobra.Command, name string, validateOnly bool) 
 	if u.Apply(&m); len(m.From) == 0 {
 		return exitcode.Invalid(errors.New("--from is missing; give the HOST:PORT of one of the source's brokers"))
 	}
+	warnOfOverrides(cmd, name, u.Config)
 	d.to.NodeTimeout = validateTimeout
 	if err := d.to.call(cmd, http.MethodPost, "/"+name+"/validate", m, &plan); err != nil {
 		return err

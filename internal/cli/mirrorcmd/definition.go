@@ -108,6 +108,7 @@ raftsman mirror status.`,
 			if encoded, _ := json.Marshal(u); string(encoded) == "{}" {
 				return exitcode.Invalid(errors.New("no flag says what to change; see raftsman mirror set --help"))
 			}
+			warnOfOverrides(cmd, args[0], u.Config)
 			return d.to.change(cmd, d.format, "/"+args[0]+"/update", u)
 		},
 	}

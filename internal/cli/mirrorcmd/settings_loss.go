@@ -10,7 +10,10 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/switchover"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -27,7 +30,7 @@ func (a *acceptance) bind(cmd *cobra.Command) {
 // check refuses a lasting loss that is not accepted. Otherwise it warns of each entry, once.
 func (a *acceptance) check(cmd *cobra.Command, lost report.Loss) error {
 	if lasting := lost.Lasting(); len(lasting) > 0 && !a.given {
-		return exitcode.With(exitcode.Refused, fmt.Errorf("the settings of this cluster would lose what the source keeps:\n%s\ndo that and repeat the command, or give --accept-loss",
+		return exitcode.With(exitcode.Refused, fmt.Errorf("this would lose what the source keeps:\n%s\nto go ahead anyway, give --accept-loss",
 			textio.PrintableLines(strings.Join(lasting, "\n"))))
 	}
 	if a.warned == nil {
@@ -42,9 +45,15 @@ func (a *acceptance) check(cmd *cobra.Command, lost report.Loss) error {
 	return nil
 }
 
-// checkSettings applies the acceptance to the promotion's topics.
+// checkSettings applies the acceptance to the promotion's topics. Unless it is forced, it waits for what is unknown.
 func (p *promotion) checkSettings(cmd *cobra.Command, m report.Mirror) error {
-	return p.accept.check(cmd, m.SettingsLoss.Where(func(e report.Lost) bool { return e.Concerns(p.selects) }))
+	lost := m.SettingsLoss.Where(func(e report.Lost) bool { return e.Concerns(p.selects) })
+	if m.SettingsLoss == nil {
+		lost = report.Loss{{Message: switchover.SettingsUnknown}}
+	} else if !p.wish.Force {
+		lost = lost.Known()
+	}
+	return p.accept.check(cmd, lost)
 }
 
 // recheckSettings cancels the promotion if a loss shows only while it waits, as it does with a new mirror.
@@ -60,4 +69,17 @@ func (p *promotion) recheckSettings(cmd *cobra.Command, m report.Mirror) error {
 		return fmt.Errorf("cancel the promotion: %s: %s", err.Error(), refusal.Error()) // without an exit code, so that it is retried
 	}
 	return fmt.Errorf("%w; the promotion is cancelled", refusal)
+}
+
+// warnOfOverrides names what a mirror's own settings do at once. Retention waits for the promotion, which names it.
+func warnOfOverrides(cmd *cobra.Command, mirror string, overrides map[string]*string) {
+	name, source, here := "copies of mirror "+mirror, losses.Settings{config.DeletionProtection: "true"}, losses.Settings{config.DeletionProtection: "true"}
+	for _, setting := range []string{"cleanup.policy", config.DeletionProtection} {
+		if value := overrides[setting]; value != nil {
+			here[setting] = *value
+		}
+	}
+	for _, l := range losses.Between(losses.State{Topics: map[string]losses.Settings{name: source}}, losses.State{Topics: map[string]losses.Settings{name: here}}) {
+		output.Warnf(cmd.ErrOrStderr(), "%s, unless the source has that value too; this does not wait for a promotion", l)
+	}
 }

@@ -99,6 +99,7 @@ func asJob(p jobs.Problem) releasedJob {
 	cause := p.Cause
 	p.What, p.Cause = strings.TrimSuffix(strings.TrimPrefix(p.What, jobs.JobPrefix), jobs.JobSuffix), ""
 	p.What, p.Remedy = strings.ReplaceAll(p.What, "$NODES", "the node"), strings.ReplaceAll(p.Remedy, "$NODES", "the node")
+	p.What = strings.ReplaceAll(p.What, "group $GROUP", "a group") // they show it to any reader
 	f := new(Input).finding(p)
 	return releasedJob{f.What, f.Do, f.Severity == Info, p.Count, cause, p.Seconds}
 }

@@ -23,6 +23,8 @@ type MirrorCommit struct {
 	// The remaining fields need featurelevel.Switches.
 
 	Mark bool // records that a mirror has stored the offsets
+	// Claim makes the offsets of a group with members here their own. A consumer of a quiet topic may never commit.
+	Claim bool
 	// Expected, if it is not nil, has the stored offsets in the request's order, and lets them move in both
 	// directions. If one that would change is not as expected, the commit fails with UNSTABLE_OFFSET_COMMIT.
 	Expected []int64
@@ -74,7 +76,8 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 		resp.ErrorCode = code(err)
 		m.reply(w, resp)
 	}
-	var changes []offer
+	claims := resp.InUse && req.Claim
+	var changes, claimed []offer
 	var removed []place
 	var err *kerr.Error
 	for i, o := range m.offers(g, req.OffsetCommitRequest) {
@@ -93,6 +96,9 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 			resp.InUse = true
 		case old != nil && old.pending > 0: // what the log will have is not known yet
 			err = cmp.Or(err, kerr.UnstableOffsetCommit)
+		case claims && stored >= 0 && !own:
+			claimed = append(claimed, m.renewal(o.place, old))
+			claimed[len(claimed)-1].origin = m.clientOrigin(o.topic)
 		case (moves || removes) && req.outdated(i, stored):
 			err = cmp.Or(err, kerr.UnstableOffsetCommit)
 		case removes:
@@ -104,6 +110,8 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 		}
 	}
 	switch {
+	case len(claimed) > 0:
+		m.storeMirrored(g, claimed, func(*kerr.Error) { respond(nil) }) // the next round repeats it
 	case resp.InUse:
 		respond(nil)
 	case len(g.name) > maxName:

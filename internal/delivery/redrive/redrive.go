@@ -112,7 +112,7 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 	for _, q := range queues {
 		q.settle(false)
 		result.Partitions = append(result.Partitions, q.summary())
-		if err == nil && q.err != nil {
+		if err == nil && q.err != nil && (r.Execute || !errors.Is(q.err, ErrMissing)) {
 			err = fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
 		}
 	}

@@ -136,6 +136,26 @@ func TestGroupsFollow(t *testing.T) {
 	if got, err := here.FetchOffsets(ctx, "reset"); err != nil || got["a"][0].At != 4 {
 		t.Fatalf("the group has %v: %v", got, err)
 	}
+
+	// Neither is that of a group which has had members here, even if they have not committed.
+	commit("idle", 2)
+	commit("unused", 2)
+	want("idle", report.GroupReady, "", 2)
+	member := standby.Client(kgo.ConsumerGroup("idle"), kgo.ConsumeTopics("a"), kgo.DisableAutoCommit())
+	must(t, member.PollFetches(ctx).Err())
+	want("idle", report.GroupMoved, "", 2)
+	member.Close()
+	want("unused", report.GroupReady, "", 2)
+	_, err = there.DeleteGroups(ctx, "idle", "unused")
+	must(t, err)
+	testwait.True(t, "the deletion", func() bool { got, err := here.FetchOffsets(ctx, "unused"); return err == nil && len(got) == 0 })
+	if got, err := here.FetchOffsets(ctx, "idle"); err != nil || got["a"][0].At != 2 {
+		t.Fatalf("the group has %v: %v", got, err)
+	}
+	join(source, "fresh")
+	awaitStatus(t, standby, "the note", func(m report.Mirror) bool {
+		return slices.ContainsFunc(m.Findings, func(f report.Finding) bool { return f.Code == report.GroupWithoutOffsets && f.Subject == "fresh" })
+	})
 	checkShareGroups(t, source, standby)
 }
 

@@ -216,5 +216,5 @@ func (r *round) message() message {
 	if !r.replaces() {
 		return message{Mirror: r.name}
 	}
-	return message{Mirror: r.name, Replace: r.view.Mirrors[r.name].ModRevision}
+	return message{Mirror: r.name, Replace: r.view.Mirrors[r.name].ModRevision, Claim: !r.switched()}
 }

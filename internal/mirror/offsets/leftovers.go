@@ -19,7 +19,6 @@ import (
 type leftover struct {
 	local  holdings
 	denied time.Time // when the source last refused to describe it
-	used   bool      // it has had members here, which need not have committed
 }
 
 // removeLeftovers says why some may remain that a later round can remove. Groups with members keep theirs.
@@ -37,7 +36,7 @@ func (f *Follower) removeLeftovers(ctx context.Context, adm *kadm.Client, r *rou
 		if len(c.Offsets) == 0 {
 			continue
 		}
-		if f.now().Sub(l.denied).Abs() >= refusalPause && (!l.used || r.switched()) {
+		if f.now().Sub(l.denied).Abs() >= refusalPause {
 			switch failed := confirmAbsent(ctx, adm, c); {
 			case failed == nil:
 				msg.Commits = append(msg.Commits, c)
@@ -55,7 +54,7 @@ func (f *Follower) removeLeftovers(ctx context.Context, adm *kadm.Client, r *rou
 	outcomes := f.deliver(ctx, msg)
 	for _, c := range msg.Commits {
 		o := outcomeOf(outcomes, c)
-		f.leftovers[string(c.Group)] = leftover{local: c.after(o, true), used: o.InUse}
+		f.leftovers[string(c.Group)] = leftover{local: c.after(o, true)}
 		if o.Code != 0 && o.Code != kerr.PolicyViolation.Code { // dead letters that wait here are kept
 			r.retry, err = r.retry || c.surprised(o), fmt.Errorf("group %s: %s", c.Group, explain(o.Code))
 		}
@@ -64,9 +63,9 @@ func (f *Follower) removeLeftovers(ctx context.Context, adm *kadm.Client, r *rou
 }
 
 // surplus returns the running partitions in which only this cluster has an offset of a group that is not
-// its own reader. A share group's state can be removed only from whole topics.
+// its own reader, and has not moved here with other topics. A share group's state can be removed only from whole topics.
 func (r *round) surplus(g localGroup) (all []partition) {
-	if g.Own {
+	if g.Own || g.Elsewhere && !r.switched() {
 		return nil
 	}
 	there := r.groups[string(g.Name)].offsets

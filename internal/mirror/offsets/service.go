@@ -84,6 +84,7 @@ type message struct {
 	// These need featurelevel.Switches.
 	Replace int64 `json:"replace,omitempty"` // the revision of the mirror's key; 0 only raises offsets
 	List    bool  `json:"list,omitempty"`    // asks for an inventory instead
+	Claim   bool  `json:"claim,omitempty"`   // see group.MirrorCommit
 }
 
 // commit has bytes where clients need not send UTF-8.
@@ -193,7 +194,7 @@ func (m message) split(commits []commit) (all []message) {
 	from, size := 0, 0
 	for i, c := range commits {
 		if size >= maxMessageBytes || i-from == maxMessageGroups {
-			all, from, size = append(all, message{Mirror: m.Mirror, Replace: m.Replace, Commits: commits[from:i]}), i, 0
+			all, from, size = append(all, message{Mirror: m.Mirror, Replace: m.Replace, Claim: m.Claim, Commits: commits[from:i]}), i, 0
 		}
 		size += c.size()
 	}
@@ -248,6 +249,9 @@ func (s *Service) apply(ctx context.Context, msg message) []outcome {
 			o := outcome{Code: kerr.NotCoordinator.Code}
 			if r, ok := resp.(*group.MirrorResponse); ok {
 				o = outcome{r.ErrorCode, r.InUse, r.Stored, r.Own, r.Sums, r.Replaced}
+				if c.Remove && r.ErrorCode == 0 && !r.InUse {
+					s.opts.Logger.Info("deleted offsets that a mirror's source no longer has", "mirror", msg.Mirror, "group", string(c.Group), "offsets", r.Stored)
+				}
 			} else if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 				o.Code = refusal.Code
 			}
@@ -276,7 +280,7 @@ func (s *Service) submit(v *cluster.View, msg message, c commit, done coordinato
 		done(nil, kerr.StaleControllerEpoch)
 		return
 	}
-	req := group.MirrorCommit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{Group: string(c.Group)}, Share: c.Share, Remove: c.Remove, Mark: v.Level.Level >= featurelevel.Switches}
+	req := group.MirrorCommit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{Group: string(c.Group)}, Share: c.Share, Remove: c.Remove, Claim: msg.Claim, Mark: v.Level.Level >= featurelevel.Switches}
 	r := round{name: msg.Mirror, view: v}
 	for _, e := range c.Offsets {
 		if !r.mirrors(e.Topic) || v.Topics.Get(e.Topic).Mirror.Generation != e.Generation {

@@ -53,6 +53,7 @@ type position struct {
 type sourceGroup struct {
 	share      bool // the offsets are start offsets
 	hasMembers bool
+	consumes   bool // its members are consumers, and not the workers of Kafka Connect or the like
 	overrules  bool // its offsets replace even those that a client here has set
 	offsets    map[partition]position
 }
@@ -65,6 +66,7 @@ type round struct {
 
 	groups     map[string]sourceGroup // with the offsets of running and halted partitions
 	started    map[string]bool        // groups with offsets in any topic
+	fresh      []string               // consumer groups with members, and no offsets yet
 	incomplete error                  // why groups may be missing
 	topicIDs   map[string]uuid.UUID   // at the source
 	running    map[partition]ends     // partitions that are being copied, or are about to be
@@ -160,7 +162,7 @@ func (r *round) readGroups(ctx context.Context, client *kgo.Client) {
 			if !ok {
 				fetched.Err = kerr.CoordinatorNotAvailable
 			}
-			g := sourceGroup{hasMembers: hasMembers(listed[name]), offsets: map[partition]position{}}
+			g := sourceGroup{hasMembers: hasMembers(listed[name]), consumes: listed[name].ProtocolType == "consumer", offsets: map[partition]position{}}
 			fetched.Fetched.Each(func(o kadm.OffsetResponse) {
 				if o.Err == nil && o.At >= 0 {
 					g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, metadata: o.Metadata, unstable: stable[name].Fetched[o.Topic][o.Partition].Err != nil}
@@ -220,7 +222,9 @@ func (r *round) classify(metadata *kmsg.MetadataResponse) error {
 	}
 	r.started = map[string]bool{}
 	maps.DeleteFunc(r.groups, func(name string, g sourceGroup) bool {
-		r.started[name] = len(g.offsets) > 0
+		if r.started[name] = len(g.offsets) > 0; !r.started[name] && g.hasMembers && g.consumes {
+			r.fresh = append(r.fresh, name)
+		}
 		maps.DeleteFunc(g.offsets, func(p partition, _ position) bool { return !r.runs(p) && !r.halted[p] })
 		return len(g.offsets) == 0
 	})

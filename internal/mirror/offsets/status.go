@@ -141,6 +141,10 @@ func (r *round) findings() (all []report.Finding) {
 	if r.incomplete != nil {
 		all = append(all, warning("groups-unreadable", fmt.Sprintf("the offsets of some groups cannot be read; check the source's brokers, and that the mirror's user may describe groups: %v", r.incomplete)))
 	}
+	for _, name := range slices.Sorted(slices.Values(r.fresh)) {
+		all = append(all, report.Finding{Severity: report.Note, Code: report.GroupWithoutOffsets, Subject: name,
+			Message: "it has members at the source, but no offsets to copy; if it reads mirrored topics, do not leave it there after a switch, because health would take it for a reader of the standby"})
+	}
 	if len(r.halted) > 0 && len(r.groups) > 0 {
 		p := slices.MinFunc(slices.Collect(maps.Keys(r.halted)), partition.compare)
 		all = append(all, warning("offsets-ignore-halted", fmt.Sprintf("group offsets do not wait for halted partitions such as %s, so an application that writes there can be ahead of its copied output; see raftsman mirror recopy", p)))

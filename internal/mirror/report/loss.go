@@ -53,6 +53,9 @@ func (l Loss) Where(keep func(Lost) bool) Loss {
 	return slices.DeleteFunc(append(Loss{}, l...), func(e Lost) bool { return !keep(e) })
 }
 
+// Known leaves out what could not be compared.
+func (l Loss) Known() Loss { return l.Where(func(e Lost) bool { return e.Kind != LostUnknown }) }
+
 // Lasting describes the part that would remain some seconds after the source's clients have stopped.
 func (l Loss) Lasting() []string { return l.Where(func(e Lost) bool { return e.Lasting }).Brief() }
 

@@ -27,7 +27,7 @@ type Mirror struct {
 
 	Loss Loss `json:"loss"`
 	// SettingsLoss is what the settings here would delete, skip or stop protecting after a promotion, although it
-	// was copied. Its kinds are those of package losses. It is nil while the source's settings are unknown.
+	// was copied. Its kinds are those of package losses. It is nil unless a controller of this release has responded.
 	SettingsLoss Loss `json:"settings_loss"`
 }
 
@@ -124,6 +124,9 @@ const ShareGroupsNeedLevel = "share-groups-need-level"
 
 // GroupSettingsUnreadable is the code of a Finding about a share group whose settings the source does not show.
 const GroupSettingsUnreadable = "group-settings-unreadable"
+
+// GroupWithoutOffsets is the code of a Finding that a switch repeats.
+const GroupWithoutOffsets = "group-without-offsets"
 
 // GroupSettingsDiffer is the code of a Finding that a promotion repeats.
 const GroupSettingsDiffer = "group-settings-differ"

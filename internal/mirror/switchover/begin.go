@@ -18,6 +18,9 @@ import (
 // not ready for readyWithin. That outlasts the session of a consumer that was killed there.
 const reachableWithin, readyWithin = 10 * time.Second, time.Minute
 
+// SettingsUnknown is the warning for a status without report.Mirror.SettingsLoss.
+const SettingsUnknown = "the clusters' settings were not compared, because the controller does not respond or runs an earlier release: check that no retention is shorter here"
+
 // look reads both mirrors. Every later step at the target follows this reading of the source, so its switch is
 // at least as recent as the one that it replaces or unseals there.
 func (d *Driver) look(ctx context.Context) (err error) {
@@ -90,9 +93,10 @@ func (d *Driver) awaitReady(ctx context.Context) (cluster.Mirror, error) {
 		def.From = d.target.Brokers
 	}
 	var checked Site
-	began := time.Now()
+	check, began := d.sealing(Check, "new", def), time.Now()
+	check.Switch.Failback = m.Promoted
 	err := d.retry(ctx, func() (err error) {
-		if checked, err = d.Source.Switch(ctx, d.ReverseName, d.sealing(Check, "new", def)); err == nil {
+		if checked, err = d.Source.Switch(ctx, d.ReverseName, check); err == nil {
 			err = d.ready(ctx, checked)
 		}
 		if errors.As(err, new(Refusal)) {
@@ -128,16 +132,24 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 		return fmt.Errorf("the source's topic %s has no copy here: see raftsman mirror status %s, and check that the mirror's user may describe it", topic, d.Name)
 	}
 	m, err := d.Target.Status(ctx, d.Name)
-	if err = cmp.Or(err, d.accept(m.SettingsLoss)); err != nil {
+	if err = cmp.Or(err, d.accept(m.SettingsLoss.Known())); err != nil {
 		return err
 	}
 	if lasting := m.Loss.Lasting(); len(lasting) > 0 {
 		return fmt.Errorf("the standby is not ready: %s", strings.Join(lasting, "; "))
 	}
-	if m.SettingsLoss == nil {
-		d.Passed("an earlier release does not compare the clusters' settings: check that no retention is shorter here")
+	if err := hiddenSettings(m.Findings, source, target); err != nil {
+		return err
 	}
-	return hiddenSettings(m.Findings, source, target)
+	if m.SettingsLoss == nil {
+		d.Passed(SettingsUnknown)
+	}
+	for _, f := range m.Findings {
+		if f.Code == report.GroupWithoutOffsets {
+			d.Passed(fmt.Sprintf("group %q: %s", f.Subject, f.Message))
+		}
+	}
+	return nil
 }
 
 func (d *Driver) accept(lost report.Loss) error {

@@ -70,7 +70,7 @@ type Site struct {
 	Readable []string `json:"readable,omitempty"`
 	// ShareSettings has the sorted names of each share group's own settings.
 	ShareSettings map[string][]string `json:"share_settings,omitempty"`
-	// SettingsLoss says, after Check, what the source's topics would lose with the target's present settings.
+	// SettingsLoss says, after the Check of a failback, what the source's topics would lose by following the target.
 	SettingsLoss report.Loss `json:"settings_loss,omitempty"`
 	// Obstacle says why a new switch should not begin.
 	Obstacle string `json:"obstacle,omitempty"`

@@ -104,7 +104,7 @@ func TestRedrive(t *testing.T) {
 	_, err := q.admin.DeleteRecords(t.Context(), trim)
 	mustSucceed(t, err)
 	q.redrives("--append-missing", 0, "add --execute")
-	q.redrives("", exitcode.Refused, "jobs 0 2 1 0 0 0 1 0 4", "such as offset 1: --append-missing")
+	q.redrives("", 0, "jobs 0 2 1 0 0 0 1 0 4", "such as offset 1: --append-missing")
 	q.redrives("--execute", exitcode.Refused, "jobs 0 2 0 0 0 0 1 1 4")
 	q.redrives("--execute --append-missing", 0, "jobs 0 2 1 0 1 0 0 0 4", "all readers")
 	q.redrives("--execute --append-missing", 0, "has no letters")
