@@ -50,14 +50,15 @@ func TestObservationEndsWithItsMirror(t *testing.T) {
 	check := func(left time.Duration, sourceError string, fresh bool) {
 		t.Helper()
 		f.freshUntil, f.observed.SourceError = time.Now().Add(left), sourceError
-		if o := term.observation("m"); o.Fresh != fresh || o.Gain != 3 {
+		if o, _ := term.lastRound("m"); o.Fresh != fresh || o.Gain != 3 {
 			t.Errorf("got %+v", o)
 		}
 	}
 	check(time.Hour, "", true)
 	check(time.Hour, "down", false)
 	check(0, "", false)
-	if term.supervise(t.Context(), nil, new(cluster.View)); !stopped || term.observation("m").Rate != nil {
+	term.supervise(t.Context(), nil, new(cluster.View))
+	if o, _ := term.lastRound("m"); !stopped || o.Rate != nil {
 		t.Error("a deleted mirror is still followed")
 	}
 }
