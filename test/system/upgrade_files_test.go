@@ -90,8 +90,8 @@ func (u *upgrade) snapshots(program string, id int) map[string]debugItem {
 }
 
 // snapshotsCover returns an error unless every live node has snapshots of the partitions
-// that include their log start, their compaction and all of their records.
-func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
+// that include their log start, their compaction and all the records in logs.
+func (u *upgrade) snapshotsCover(program string, logs map[place]storedLog, partitions ...place) error {
 	for _, id := range u.liveNodes() {
 		all := u.snapshots(program, id)
 		for _, at := range partitions {
@@ -99,7 +99,7 @@ func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
 			if m == nil {
 				return fmt.Errorf("node %d has no snapshot of %v", id, at)
 			}
-			if want := u.want.logs[at]; m.start() != want.start || m.Log.Next < max(want.end, 1) || at == compactedLog && m.Log.Compacted.Seq == 0 {
+			if want := logs[at]; m.start() != want.start || m.Log.Next < max(want.end, 1) || at == compactedLog && m.Log.Compacted.Seq == 0 {
 				return fmt.Errorf("the snapshot of %v on node %d is too old: %+v", at, id, m.Log)
 			}
 		}
@@ -109,9 +109,11 @@ func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
 
 // forceSnapshots fills the WAL until the live nodes, which run program, have snapshots of
 // everything in u.want.logs. Each raft group first gets a batch that exceeds its share of
-// the WAL, so that it is due for a snapshot and keeps no earlier entry.
+// the WAL, so that it is due for a snapshot and keeps no earlier entry. That batch may stay
+// outside of the snapshot: it is the last entry, so another snapshot would free nothing.
 func (u *upgrade) forceSnapshots(program string) {
 	u.t.Helper()
+	unpadded := maps.Clone(u.want.logs)
 	partitions := slices.SortedFunc(maps.Keys(u.want.logs), func(a, b place) int { return cmp.Compare(b.String(), a.String()) })
 	groups, padded := u.raftGroups(), map[string]bool{}
 	for _, at := range partitions {
@@ -126,7 +128,7 @@ func (u *upgrade) forceSnapshots(program string) {
 		if filled++; filled <= 40 { // several times the WAL's limit
 			u.produce(fillerLog, kgo.NoCompression(), oversizedBatch(mebi/4), oversizedBatch(mebi/4), oversizedBatch(mebi/4))
 		}
-		return u.snapshotsCover(program, partitions...)
+		return u.snapshotsCover(program, unpadded, partitions...)
 	})
 	u.step("nodes %v have taken snapshots", u.liveNodes())
 }

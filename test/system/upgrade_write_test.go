@@ -116,7 +116,7 @@ func (u *upgrade) writeWithCurrent() {
 	u.writeTransactions()
 	u.writeLevel6()
 	u.writeRetries()
-	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, trimmedLog) })
+	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, u.want.logs, trimmedLog) })
 }
 
 func (u *upgrade) createTopic(program, topic string, partitions int, configs ...string) {
