@@ -70,6 +70,25 @@ func TestPromotionRefusesAnUnnamedLoss(t *testing.T) {
 	expectLine(t, 0, "", "mirror promote east --accept-loss", "groups may lose offsets", "retention.bytes goes from unlimited to 1GiB")
 }
 
+func TestPromotionNamesAnEarlierCompaction(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create ledger -p 1 -c segment.ms=1000"+atEast)
+	expectLine(t, 0, "", "cluster config set log.cleaner.backoff.ms=1000")
+	expectLine(t, 0, "", "mirror create east --config cleanup.policy=compact --from "+east.Brokers()[0])
+	expectLine(t, 0, "first\n", "produce ledger --key k"+atEast)
+	testwait.For(t, "the compaction of the copy", func() error {
+		expectLine(t, 0, "later\n", "produce ledger --key k"+atEast)
+		if out, errs, _ := typed(t.Context(), "consume ledger"); !strings.HasPrefix(out, "later") {
+			return fmt.Errorf("the copy has %s%s", out, errs)
+		}
+		return nil
+	})
+	expectLine(t, 0, "", "mirror set east --unset cleanup.policy")
+	const named = "topic ledger was compacted here earlier"
+	awaitLine(t, "mirror status east", named)
+	expectLine(t, 0, "", "mirror promote east", named)
+}
+
 func TestSwitchNamesLossesAndConsumers(t *testing.T) {
 	east, atEast := startPair(t)
 	const file = "topics: [{name: orders, partitions: 1, config: {retention.ms: 30d, deletion.protection.enable: true}}]"

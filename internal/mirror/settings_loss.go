@@ -119,7 +119,20 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 			others = append(others, e.Lost)
 		}
 	}
-	return append(lasting, others...)
+	return append(append(lasting, others...), earlierCompactions(local)...)
+}
+
+// earlierCompactions names the copies that were compacted under an earlier policy. They are not lasting,
+// because the source may have had that policy too.
+func earlierCompactions(local map[string][]report.Partition) (all report.Loss) {
+	for topic, partitions := range local {
+		if slices.ContainsFunc(partitions, func(p report.Partition) bool { return p.WasCompacted }) {
+			all = append(all, report.Lost{Kind: report.LostRecords, Topics: []string{topic}, Count: 1, Message: "topic " + topic +
+				" was compacted here earlier, and may lack records that the source has; to copy it again, delete the topic here"})
+		}
+	}
+	slices.SortFunc(all, func(a, b report.Lost) int { return strings.Compare(a.Message, b.Message) })
+	return all
 }
 
 // settingsOf leaves tiering out, because a copy has all records wherever it stores them.

@@ -33,6 +33,8 @@ type Partition struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`             // the offset after the last one that was copied
 	Bytes int64 `json:"bytes,omitempty"` // as retention.bytes counts them
+	// WasCompacted says that the copy was compacted under an earlier cleanup.policy.
+	WasCompacted bool `json:"was_compacted,omitempty"`
 	// SourceEnd is the highest end that the source was seen to have, or null before the first contact.
 	SourceEnd *int64 `json:"source_end"`
 	// Lag is the number of offsets to copy. It is null unless the source has just responded, and the
