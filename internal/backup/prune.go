@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,9 +25,6 @@ var (
 	errNewBackup  = errors.New("a backup has begun or ended meanwhile")
 	errLockLost   = errors.New("prune could not renew its lock in time")
 	errOtherPrune = errors.New("another prune has taken a lock")
-
-	// ErrWouldFail comes with the whole result of a dry run in a directory that the user may not change.
-	ErrWouldFail = errors.New("prune would fail")
 )
 
 // Pruned is what Prune has done, or would do in a dry run.
@@ -61,7 +57,7 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 				return p.done, err
 			}
 		case !errors.Is(err, errLockLost):
-			return p.done, cmp.Or(err, p.refused)
+			return p.done, err
 		case p.done.Files == before:
 			p.idle++
 		}
@@ -70,14 +66,13 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 
 // pruner is one call of Prune.
 type pruner struct {
-	place Place
-	opts  PruneOptions
-	locks lockWatch
-	lock  *lock
-	done  Pruned
-	idle  int // rounds that have removed nothing
-	// refused is the first deletion of a dry run that would fail.
-	refused error
+	place  Place
+	opts   PruneOptions
+	locks  lockWatch
+	lock   *lock
+	done   Pruned
+	idle   int  // rounds that have removed nothing
+	warned bool // that the user may not delete the files of a dry run
 }
 
 func (p *pruner) takeLock(ctx context.Context) (err error) {
@@ -164,9 +159,10 @@ func (p *pruner) record(s *survey) {
 
 // remove deletes and counts files. It starts no deletion after the lock is lost.
 func (p *pruner) remove(ctx context.Context, files []file) error {
-	if p.opts.DryRun && p.refused == nil {
+	if p.opts.DryRun && !p.warned {
 		if err := checkRemovable(p.place, files); err != nil {
-			p.refused = fmt.Errorf("%w: %w; run it as a user who may write there", ErrWouldFail, err)
+			p.warned = true
+			p.opts.Note(fmt.Sprintf("warning: prune would fail: %v; run it as a user who may write there", err))
 		}
 	}
 	var mu sync.Mutex

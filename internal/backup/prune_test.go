@@ -234,7 +234,7 @@ func TestPruneRefuses(t *testing.T) {
 	}
 }
 
-func TestPruneDryRunFailsInAReadOnlyDirectory(t *testing.T) {
+func TestPruneDryRunWarnsInAReadOnlyDirectory(t *testing.T) {
 	if os.Geteuid() == 0 {
 		t.Skip("root may write anywhere")
 	}
@@ -244,9 +244,11 @@ func TestPruneDryRunFailsInAReadOnlyDirectory(t *testing.T) {
 	noError(t, os.Chmod(dir, 0o500))
 	defer os.Chmod(dir, 0o700)
 	for _, opts.DryRun = range []bool{true, false} {
+		warned := false
+		opts.Note = func(text string) { warned = warned || strings.Contains(text, "prune would fail") }
 		done, err := Prune(t.Context(), place, opts)
-		if !errors.Is(err, os.ErrPermission) || errors.Is(err, ErrWouldFail) != opts.DryRun || len(done.Backups) != 3 {
-			t.Errorf("%+v, %v", done, err)
+		if (err == nil) != opts.DryRun || warned != opts.DryRun || len(done.Backups) != 3 {
+			t.Errorf("%+v, %v, warned %t", done, err, warned)
 		}
 	}
 }

@@ -42,9 +42,6 @@ func TestRestoreBelowTheLevelOfProtection(t *testing.T) {
 func bothRefuse(t *testing.T, line string, says ...string) {
 	t.Helper()
 	expectLine(t, exitcode.Refused, "", line+" --dry-run", says...)
-	if strings.HasPrefix(line, "group ") {
-		line += " --execute"
-	}
 	expectLine(t, exitcode.Refused, "", line, says...)
 }
 
@@ -116,7 +113,15 @@ func TestDeletionProtection(t *testing.T) {
 	bothRefuse(t, "topic delete __consumer_offsets", "internal")
 }
 
-func TestPreviewsNeedTheCommandsPermissions(t *testing.T) {
+func TestPreviewsWarnOfMissingPermissions(t *testing.T) {
+	denied := func(line, code string) {
+		t.Helper()
+		expectLine(t, 0, "", line+" --dry-run", "warning: you may not run the command itself", code)
+		if strings.HasPrefix(line, "group ") {
+			line += " --execute"
+		}
+		expectLine(t, exitcode.Refused, "", line, code)
+	}
 	startSecured(t)
 	t.Setenv("APP_PASSWORD", "secret")
 	expectLine(t, 0, `
@@ -130,11 +135,11 @@ acls:
 	expectLine(t, 0, "a\n", "produce seen")
 	t.Setenv("RAFTSMAN_USER", "app")
 	t.Setenv("RAFTSMAN_PASSWORD", "secret")
-	bothRefuse(t, "topic delete seen", "TOPIC_AUTHORIZATION_FAILED")
-	bothRefuse(t, "topic trim seen --before end", "TOPIC_AUTHORIZATION_FAILED")
+	denied("topic delete seen", "TOPIC_AUTHORIZATION_FAILED")
+	denied("topic trim seen --before end", "TOPIC_AUTHORIZATION_FAILED")
 	for _, kind := range []string{"", " --share"} {
-		bothRefuse(t, "group reset mine --topic seen --to end"+kind, "TOPIC_AUTHORIZATION_FAILED")
-		bothRefuse(t, "group reset seen --topic mine --to end"+kind, "GROUP_AUTHORIZATION_FAILED")
+		denied("group reset mine --topic seen --to end"+kind, "TOPIC_AUTHORIZATION_FAILED")
+		denied("group reset seen --topic mine --to end"+kind, "GROUP_AUTHORIZATION_FAILED")
 		expectLine(t, 0, "", "group reset mine --topic mine --to end"+kind, "does not exist yet", "nothing was changed")
 	}
 	expectLine(t, 0, "", "topic delete mine --dry-run", "would delete mine")

@@ -49,10 +49,10 @@ docs/operations/backup.md`,
 			opts.Now, opts.MinFree = time.Now(), backup.DefaultMinFree
 			opts.Note = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
 			done, err := backup.Prune(cmd.Context(), from, opts)
-			if err != nil && !errors.Is(err, backup.ErrWouldFail) {
+			if err != nil {
 				return damaged(err)
 			}
-			return errors.Join(output.Render(cmd, form, done, func(w io.Writer) { prunedTable(w, done) }), err)
+			return output.Render(cmd, form, done, func(w io.Writer) { prunedTable(w, done) })
 		},
 	}
 	f := cmd.Flags()

@@ -71,7 +71,7 @@ concurrent run can append it twice.`,
 				if result, err = redrive.Run(cmd.Context(), client, opts); err != nil { // it may outlast ctx
 					return fmt.Errorf("redrive group %q: %w", opts.Group, err)
 				}
-				return checkAppends(cmd.Context(), adm, result)
+				return previewError(cmd, checkAppends(cmd.Context(), adm, result))
 			})
 			if errors.Is(err, redrive.ErrMissing) || errors.Is(err, redrive.ErrNoTopic) {
 				err = exitcode.With(exitcode.Refused, err)
@@ -122,7 +122,7 @@ func checkRedrive(ctx context.Context, adm *kadm.Client, opts redrive.Options) e
 	return nil
 }
 
-// checkAppends fails a preview whose copies the user may not write.
+// checkAppends returns an error if the user may not write the copies of a preview.
 func checkAppends(ctx context.Context, adm *kadm.Client, r redrive.Result) error {
 	ctx, cancel := context.WithTimeout(kadm.WithAuthorizedOps(ctx), cmdutil.AdminTimeout)
 	defer cancel()

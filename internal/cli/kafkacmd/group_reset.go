@@ -70,11 +70,12 @@ with new delivery counts.`,
 				if err != nil {
 					return err
 				}
-				apply := g.CheckReset
 				if execute {
-					apply = g.CommitReset
+					err = g.CommitReset(ctx, client, resets)
+				} else {
+					err = previewError(cmd, g.CheckReset(ctx, client, resets))
 				}
-				if err := apply(ctx, client, resets); errors.Is(err, kerr.NonEmptyGroup) {
+				if errors.Is(err, kerr.NonEmptyGroup) {
 					return exitcode.With(exitcode.Refused, err)
 				} else if err != nil {
 					return err

@@ -39,7 +39,7 @@ func newTopicDelete() *cobra.Command {
 			names, err := choice.resolve(cmd, &kafka, args)
 			if err == nil && dryRun {
 				return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (deletionPreview, error) {
-					return previewDeletion(ctx, call, choice.tolerant)
+					return previewDeletion(ctx, cmd, call, choice.tolerant)
 				})
 			}
 			if err == nil && len(names) > 0 {
@@ -67,7 +67,7 @@ func newTopicDelete() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&choice.tolerant, "if-exists", false, "succeed if there is no such topic")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted, and delete nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which topics would be deleted if the ACLs allow it, and delete nothing")
 	choice.bind(cmd, &kafka)
 	confirm.Bind(cmd)
 	kafka.Bind(cmd)
@@ -107,12 +107,14 @@ type deletionPreview struct {
 	caveat      string
 }
 
-func previewDeletion(ctx context.Context, call topicCall, tolerant bool) (deletionPreview, error) {
+func previewDeletion(ctx context.Context, cmd *cobra.Command, call topicCall, tolerant bool) (deletionPreview, error) {
 	preview := deletionPreview{deleted: deleted{Name: call.name}}
 	err := call.topics.CheckDelete(ctx, call.name)
 	undecided := errors.Is(err, clientutil.ErrNoPreview) // releases up to 0.4.0
 	if err != nil && !undecided && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return preview, fmt.Errorf("delete topic %q: %w", call.name, err)
+		if err = previewError(cmd, fmt.Errorf("delete topic %q: %w", call.name, err)); err != nil {
+			return preview, err
+		}
 	}
 	t, err := cmdutil.TopicMetadata(kadm.WithAuthorizedOps(ctx), call.adm, call.name)
 	switch {

@@ -101,7 +101,7 @@ func (t *topicTrim) trim(cmd *cobra.Command, topic string, before map[int32]int6
 	err := t.kafka.AdminWith(cmd, nil, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) error {
 		topics := clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}
 		if t.check {
-			return topics.CheckTrim(ctx, topic, before)
+			return previewError(cmd, topics.CheckTrim(ctx, topic, before))
 		}
 		_, err := topics.Trim(ctx, topic, before)
 		return err
