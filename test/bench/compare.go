@@ -14,11 +14,12 @@ import (
 )
 
 // figureOrder is in which order figures are shown.
-var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
+var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "ack_p99_ms", "commit_p99_ms", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
 	"volume_writes", "volume_mb_s", "compact_s", "rebuild_s", "rebuild_mib_s", "copy_s", "of_copy", "local_mib",
 	"read_mib_s", "sequential_mib_s", "parallel_mib_s", "of_sequential", "of_parallel", "write_puts_gib", "write_gets_gib", "read_gets_gib", "uploaded",
 	"copy_mib_s", "measured", "source_us", "mirrormaker_us", "target_us",
 	"servers_us", "client_us", "per_request", "per_entry", "leader_changes",
+	"requests_s", "frames_s", "peer_writes_s", "fsyncs_s", "io_calls_s", "switches_s",
 	"fifth_s", "fifth_s.first", "topic_ms", "topic_ms.empty", "node_cores.empty", "node_mib.empty", "ready_s", "healthy_s",
 	"add_s", "drain_s", "leases_lost", "etcd_mib", "etcd_puts_s", "etcd_kib_s",
 	"change_ms", "change_ms.empty", "change_ms.gross", "change_kib",

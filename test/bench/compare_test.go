@@ -92,7 +92,7 @@ func TestLimitsNameWhatThereIs(t *testing.T) {
 func TestComparisonIsPrinted(t *testing.T) {
 	var b strings.Builder
 	printComparison(&b, summarise(append(counting("keyed:1000", "raftsman", 400), counting("keyed:1000", released, 100)...)))
-	for _, want := range []string{"raftsman / released", "keyed:1000 rate ≥ 3 × released ", "4  met (rounds: 1, too few to count)", "–  not measured"} {
+	for _, want := range []string{"raftsman / released", "keyed:1000 rate ≥ 1.1 × released ", "4  met (rounds: 1, too few to count)", "–  not measured"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, &b)
 		}

@@ -28,6 +28,7 @@ type config struct {
 	connectJars    string
 	minio          string
 	storeDelay     time.Duration
+	nodeDelay      time.Duration
 	jvmWarm        time.Duration
 	compression    string
 	raftsmanFlags  []string
@@ -55,6 +56,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises. MirrorMaker warms up this long for each backlog")
 	f.StringVar(&cfg.minio, "minio", "", "the MinIO program, for the system "+tiered+"; test/install-minio.sh installs it and prints its path")
 	f.DurationVar(&cfg.storeDelay, "store-delay", 50*time.Millisecond, "time added to each request to MinIO")
+	f.DurationVar(&cfg.nodeDelay, "node-delay", 0, "time added in each direction between nodes, by a proxy in this process")
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
@@ -148,8 +150,8 @@ func (cfg *config) check() (remove func(), err error) {
 	if cfg.size < headerBytes || cfg.size > largestSize || cfg.size > usualSize && cfg.systemNames != "raftsman" {
 		return remove, fmt.Errorf("-size %d: want %d to %d, the most that every system takes by default, or up to %d with -systems raftsman", cfg.size, headerBytes, usualSize, largestSize)
 	}
-	if cfg.round <= 0 || cfg.warm < 0 || cfg.settle < 0 || cfg.soak <= 0 || cfg.jvmWarm < time.Second {
-		return remove, errors.New("-round and -soak must be positive, -warm and -settle not negative, -jvm-warm at least 1s")
+	if cfg.round <= 0 || cfg.warm < 0 || cfg.settle < 0 || cfg.nodeDelay < 0 || cfg.soak <= 0 || cfg.jvmWarm < time.Second {
+		return remove, errors.New("-round and -soak must be positive, -warm, -settle and -node-delay not negative, -jvm-warm at least 1s")
 	}
 	if cfg.retain < 64<<20 || cfg.readBytes < 1<<20 || cfg.readBytes > cfg.retain/2 {
 		return remove, errors.New("-retain must be at least 64 MiB, and -read-bytes 1 MiB to half of -retain")

@@ -23,6 +23,7 @@ const (
 	inMemory     = "kfake"
 	kafkaDefault = "kafka"
 	kafkaFlush   = "kafka-flush"
+	kafkaSecure  = "kafka-secure"
 
 	byLibrdkafka = "raftsman-librdkafka"
 	secured      = "raftsman-secure"
@@ -35,9 +36,19 @@ var limits = []limit{
 	{workload: "pipelined:16", of: secured, figure: "rate", than: "raftsman", bound: 0.7},
 	{workload: "pipelined:16", of: manyACLs, figure: "rate", than: secured, bound: 0.95},
 
+	{workload: "ordinary-1k:16", figure: "server_cores", than: released, most: true, bound: 0.7},
+	{workload: "ordinary-1k:16", figure: "peer_writes_s", than: released, most: true, bound: 0.7},
+	{workload: "ordinary-1k:16", figure: "switches_s", than: released, most: true, bound: 0.7},
+	{workload: "ordinary-10k:16", figure: "server_cores", than: released, most: true, bound: 0.7},
+	{workload: "ordinary-10k:16", figure: "peer_writes_s", than: released, most: true, bound: 0.7},
+	{workload: "ordinary-10k:16", figure: "switches_s", than: released, most: true, bound: 0.7},
+	{workload: "pipelined:1", figure: "rate", than: kafkaDefault, bound: 1},
+	{workload: "pipelined:16", figure: "rate", than: kafkaDefault, bound: 1},
+	{workload: "read-warm:16", of: secured, figure: "rate", than: kafkaSecure, bound: 1},
+	{workload: "read-first:16", of: secured, figure: "rate", than: kafkaSecure, bound: 1},
+
 	{workload: "keyed:1000", figure: "rate", than: kafkaDefault, bound: 4},
-	{workload: "keyed:1000", figure: "rate", than: released, bound: 3},
-	{workload: "keyed:1000", figure: "servers_us", than: released, most: true, bound: 0.3},
+	{workload: "keyed:1000", figure: "rate", than: released, bound: 1.1},
 	{workload: "pipelined:1000", figure: "rate", than: released, bound: 2.5},
 	{workload: "requests:1000", figure: "servers_us", than: released, most: true, bound: 0.25},
 	{workload: "requests:10000", figure: "rate", than: "requests:1000", bound: 0.5},

@@ -39,6 +39,8 @@ type loading struct {
 	codec   string // see producing
 	json    bool   // small JSON messages instead of -size bytes of noise
 	rate    int    // messages a second of a steady load; 0: -rate
+	// ready, if not nil, returns an error until the consumers of a delivery can be measured.
+	ready func() error
 }
 
 // A lane sends to one partition, or to all if its load is keyed.

@@ -42,10 +42,13 @@ type processes struct {
 	env   []string    // added to the environment of new processes
 	store *storeProxy // nil without tiered storage
 
+	closers []func() // run after the processes have stopped
+
 	// These are for raftsman.
 	moreNodes int    // than three
 	etcd      string // its URL
 	addNode   func() error
+	peerPorts []int
 
 	limits  *volumeLimits // of each node; nil: none
 	volumes []*volume
@@ -79,6 +82,9 @@ func (ps *processes) stop() {
 	}
 	if ps.store != nil {
 		ps.store.Close()
+	}
+	for _, closer := range ps.closers {
+		closer()
 	}
 }
 

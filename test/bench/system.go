@@ -37,7 +37,7 @@ var systems = append([]system{
 	securedRaftsman(manyACLs, 10_000),
 	apacheKafka(kafkaDefault, 0, false),
 	apacheKafka(kafkaFlush, 0, true),
-	apacheKafka("kafka-secure", 10, false),
+	apacheKafka(kafkaSecure, 10, false),
 	{name: mirrorMaker, start: startRaftsman, version: mirrorMakerVersion},
 	{name: "kfake", start: startKfake, version: kfakeVersion, inMemory: true},
 }, withC...)

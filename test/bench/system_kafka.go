@@ -48,7 +48,7 @@ func setFlushing(ctx context.Context, d *deployment, on bool) error {
 }
 
 func startKafka(ctx context.Context, cfg *config, ps *processes, brokers, acls int) (*kafkaClient, error) {
-	ports, err := freePorts(2 * brokers)
+	ports, err := freePorts(3 * brokers)
 	if err != nil {
 		return nil, err
 	}
@@ -65,10 +65,13 @@ func startKafka(ctx context.Context, cfg *config, ps *processes, brokers, acls i
 	}
 	for i := range brokers {
 		name := fmt.Sprintf("node-%d", i+1)
-		lines := slices.Concat([]string{
+		listeners, err := kafkaListeners(cfg, ps, addrs[i], ports[brokers+i], ports[2*brokers+i])
+		if err != nil {
+			return nil, err
+		}
+		lines := slices.Concat(listeners, []string{
 			"process.roles=broker,controller", fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
-			fmt.Sprintf("listeners=BROKER://%s,CONTROLLER://127.0.0.1:%d", addrs[i], ports[brokers+i]),
-			"controller.listener.names=CONTROLLER", "inter.broker.listener.name=BROKER", "log.dirs=" + filepath.Join(ps.dir, name),
+			"controller.listener.names=CONTROLLER", "log.dirs=" + filepath.Join(ps.dir, name),
 			fmt.Sprint("min.insync.replicas=", min(2, brokers)), "auto.create.topics.enable=false",
 			// Retention must keep up, or a warm-up of minutes fills the disk.
 			"log.retention.check.interval.ms=5000", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=1000",
@@ -80,12 +83,25 @@ func startKafka(ctx context.Context, cfg *config, ps *processes, brokers, acls i
 	return connect(ctx, cfg, ps, addrs, certs, acls, 3*time.Minute)
 }
 
+// kafkaListeners gives replication a listener of its own if it is delayed.
+func kafkaListeners(cfg *config, ps *processes, addr string, controllerPort, replicaPort int) ([]string, error) {
+	listeners := fmt.Sprintf("listeners=BROKER://%s,CONTROLLER://127.0.0.1:%d", addr, controllerPort)
+	if cfg.nodeDelay == 0 {
+		return []string{listeners, "inter.broker.listener.name=BROKER"}, nil
+	}
+	far, err := ps.behindDelay(replicaPort, cfg.nodeDelay)
+	return []string{
+		fmt.Sprintf("%s,REPLICA://127.0.0.1:%d", listeners, replicaPort), "inter.broker.listener.name=REPLICA",
+		fmt.Sprintf("advertised.listeners=BROKER://%s,REPLICA://%s", addr, far),
+	}, err
+}
+
 func kafkaSecurity(certs *certificates, node int) []string {
 	if certs == nil {
-		return []string{"listener.security.protocol.map=BROKER:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+		return []string{"listener.security.protocol.map=BROKER:PLAINTEXT,REPLICA:PLAINTEXT,CONTROLLER:PLAINTEXT"}
 	}
 	return []string{
-		"listener.security.protocol.map=BROKER:SSL,CONTROLLER:SSL", "ssl.client.auth=required",
+		"listener.security.protocol.map=BROKER:SSL,REPLICA:SSL,CONTROLLER:SSL", "ssl.client.auth=required",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + certs.nodeFiles[node], "ssl.truststore.type=PEM", "ssl.truststore.location=" + certs.caFile,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=" + adminPrincipal + ";" + nodePrincipal,
 	}

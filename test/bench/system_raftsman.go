@@ -60,6 +60,13 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 			"--data-dir", filepath.Join(ps.dir, name), "--etcd-endpoints", etcd, "--kafka-addr", kafka[i],
 			"--http-addr", web[i], "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
 			flags...)
+		if cfg.nodeDelay == 0 { // or the proxies' writes would count too
+			ps.peerPorts = append(ps.peerPorts, p[2])
+		} else if far, err := ps.behindDelay(p[2], cfg.nodeDelay); err != nil {
+			return err
+		} else {
+			args = append(args, "--peer-advertise", far)
+		}
 		if certs != nil {
 			args = append(args, "--tls-cert", certs.nodeFiles[i], "--tls-key", certs.nodeFiles[i], "--tls-ca", certs.caFile, "--super-users", adminPrincipal)
 		}

@@ -76,7 +76,7 @@ func TestSystems(t *testing.T) {
 
 func TestWorkloadsOfManyPartitions(t *testing.T) {
 	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30", "read-warm:30", "fan-out:30", "beside-read:30",
-		"read-first:30", "first-writes:30", "producers:30", "json-lz4:30", "json-zstd:30"} {
+		"read-first:30", "first-writes:30", "producers:30", "json-lz4:30", "json-zstd:30", "applications:30"} {
 		t.Run(workload, func(t *testing.T) {
 			cfg := short(t, "raftsman", workload)
 			w := *cfg.chosen[0].workload
@@ -97,6 +97,24 @@ func TestWorkloadsOfManyPartitions(t *testing.T) {
 				t.Errorf("%+v", r.Figures)
 			}
 		})
+	}
+}
+
+func TestOrdinaryLoadIsCounted(t *testing.T) {
+	cfg := short(t, "raftsman", "ordinary-1k")
+	r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0])
+	for _, name := range []string{"requests_s", "frames_s", "peer_writes_s", "fsyncs_s", "io_calls_s", "switches_s", "ack_p99_ms"} {
+		if r.Error != "" || r.Figures[name] <= 0 {
+			t.Fatalf("no %s in %+v", name, r)
+		}
+	}
+}
+
+func TestNodeDelay(t *testing.T) {
+	cfg := short(t, "raftsman", "single")
+	cfg.nodeDelay = 10 * time.Millisecond
+	if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Figures["p50_ms"] < 19 {
+		t.Errorf("a commit needs a round trip: %+v", r)
 	}
 }
 

@@ -17,6 +17,7 @@ type tally struct {
 	uploaded                   int64           // bytes, to tiered storage
 	at                         time.Time
 	writes, bytes              float64 // the mean of the limited volumes
+	counts                     counts
 }
 
 func (e *env) tally(ctx context.Context) (t tally, err error) {
@@ -40,7 +41,14 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 		t.writes += float64(writes) / float64(len(e.ps.volumes))
 		t.bytes += float64(bytes) / float64(len(e.ps.volumes))
 	}
+	t.counts = counts{}
+	if err := t.counts.addPeerWrites(ctx, e.ps.peerPorts); err != nil {
+		return t, err
+	}
 	for _, p := range e.ps.nodes() {
+		if err := t.counts.addProcess(p.PID()); err != nil {
+			return t, err
+		}
 		if p.metrics == "" {
 			continue
 		}
@@ -48,6 +56,7 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 		if err != nil {
 			return t, err
 		}
+		t.counts.addMetrics(m)
 		t.records += m["raftsman_committed_records_total"]
 		t.entries += m["raftsman_commit_seconds_count"]
 		t.requests += m[`raftsman_kafka_requests_total{api="Produce"}`]
@@ -63,7 +72,11 @@ func (t tally) since(before tally, f figures) {
 			f["leader_changes"]++
 		}
 	}
-	if seconds := t.at.Sub(before.at).Seconds(); t.writes > 0 {
+	seconds := t.at.Sub(before.at).Seconds()
+	for name, n := range t.counts {
+		f[name] = (n - before.counts[name]) / seconds
+	}
+	if t.writes > 0 {
 		f["volume_writes"], f["volume_mb_s"] = (t.writes-before.writes)/seconds, (t.bytes-before.bytes)/1e6/seconds
 	}
 	if records := t.records - before.records; t.entries > before.entries && t.requests > before.requests {

@@ -56,12 +56,17 @@ func fanOut(ctx context.Context, e *env) (figures, error) {
 	const readers = 10
 	tailers := make([]tailer, readers*e.partitions)
 	return delivery(ctx, e, tailers, readers, loading{clients: 4, linger: linger}, func(ctx context.Context, i int) error {
-		from, own := make(map[int32]kgo.Offset), tailers[i*e.partitions:]
-		for partition := range int32(e.partitions) {
-			from[partition] = kgo.NewOffset().AtEnd()
-		}
-		return e.client.consumeFrom(ctx, from, func(r *kgo.Record) bool { return own[r.Partition].take(r.Offset, r.Value) })
+		return tailAll(ctx, e, tailers[i*e.partitions:])
 	})
+}
+
+// tailAll reads all partitions with one client.
+func tailAll(ctx context.Context, e *env, byPartition []tailer) error {
+	from := make(map[int32]kgo.Offset)
+	for partition := range int32(e.partitions) {
+		from[partition] = kgo.NewOffset().AtEnd()
+	}
+	return e.client.consumeFrom(ctx, from, func(r *kgo.Record) bool { return byPartition[r.Partition].take(r.Offset, r.Value) })
 }
 
 // delivery sends at a steady rate, and looks at how old messages are when consumers get them.
@@ -87,16 +92,26 @@ func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how 
 		return nil, err
 	}
 	defer s.close()
-	if err := eventually(ctx, time.Minute+time.Duration(len(tailers))*100*time.Millisecond, func() error { return waiting(tailers) }); err != nil {
+	if err := eventually(ctx, time.Minute+time.Duration(len(tailers))*100*time.Millisecond, func() error {
+		if err := waiting(tailers); err != nil || how.ready == nil {
+			return err
+		}
+		return how.ready()
+	}); err != nil {
 		return nil, err
 	}
 	if err := e.warmUp(ctx, s); err != nil {
 		return nil, err
 	}
-	h := new(histogram)
+	before, err := e.tally(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h, acks := new(histogram), new(histogram)
 	var sent uint64
 	if err := e.measure(func() error {
 		latency.Store(h)
+		s.latency.Store(acks)
 		sent = s.acked.Load()
 		err := pass(ctx, e.cfg.round)
 		sent = s.acked.Load() - sent
@@ -105,7 +120,9 @@ func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how 
 		return nil, err
 	}
 	latency.Store(new(histogram))
-	if err := s.finish(ctx); err != nil {
+	s.latency.Store(new(histogram))
+	after, err := e.tally(ctx)
+	if err := errors.Join(err, s.finish(ctx)); err != nil {
 		return nil, err
 	}
 	for i := range tailers {
@@ -117,6 +134,8 @@ func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how 
 	f := e.perMessage(max(1, delivered))
 	f["sent"] = float64(sent) / e.used.Seconds
 	f["p50_ms"], f["p99_ms"] = millis(h.quantile(0.5)), millis(h.quantile(0.99))
+	f["ack_p99_ms"] = millis(acks.quantile(0.99))
+	after.since(before, f)
 	return f, nil
 }
 

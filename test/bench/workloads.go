@@ -30,6 +30,9 @@ type workload struct {
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
+	{name: "ordinary-1k", partitions: 16, run: ordinary(1000), help: "one producer of 1,000 messages a second with 5 ms of linger, and one consumer"},
+	{name: "ordinary-10k", partitions: 16, run: ordinary(10_000), help: "the same with 10,000"},
+	{name: "applications", partitions: 500, run: applications, help: "for each partition, a producer of 4 messages a second and a member of one group that commits every second"},
 	{name: "paced", partitions: 16, run: paced, help: "latency of producers at -rate, with 5 ms of linger"},
 	{name: "steady", partitions: 1000, run: steadyLatency, help: "the same at 15 MB a second"},
 	{name: "limited", partitions: 1000, run: steadyLatency, limited: true, root: true, help: "steady, with -volume-iops and -volume-bytes for each node; needs root"},
