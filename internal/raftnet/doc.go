@@ -157,7 +157,7 @@
 //     triggers are merged. A follower that fell behind a burst gets the rest at
 //     the pace of CommitTimeout once no new entries come. The transport can't
 //     help that: keep MaxAppendEntries above what is proposed at once.
-//   - A pipeline's AppendEntries may return up to 5 ms after it has sent, so that raft's
+//   - A pipeline's AppendEntries may return up to 50 ms after it has sent, so that raft's
 //     next request has more entries (rest.go).
 //   - Entries of more than 16 MiB together go in several AppendEntries (fitting): a
 //     message that is too large would be tried again for ever.

@@ -16,14 +16,13 @@ import (
 // request, raft's triggers merge meanwhile, and the next request has all that came.
 //
 // Nobody is chosen for that. A follower rests as long as what it answers was committed
-// without it; when another one stalls, that is no longer so, and it rests no more.
+// without it; when another one stalls, a commit is overdue (rest_overdue.go), and it rests no more.
 //
 // docs/adr/0030 has the argument.
 
 const (
-	// restTime is the longest rest. Commits wait for two at most when the follower
-	// that they have come to rely on stalls.
-	restTime = 5 * time.Millisecond
+	// restTime is the longest rest.
+	restTime = 50 * time.Millisecond
 	// restEntries or restBytes that others were sent meanwhile end a rest. Raft sends no
 	// more than MaxAppendEntries at a trigger, which has to be well above restEntries.
 	restEntries = 8
@@ -40,6 +39,7 @@ type rests struct {
 	mu      sync.Mutex
 	head    position // of the newest entry that any follower was sent
 	resting []*rest
+	watch   commitWatch
 }
 
 // position is an entry's index, and the term in which it was sent.
@@ -60,14 +60,18 @@ type rest struct {
 }
 
 // SetMayRest lets followers whose answers are not needed be sent several entries at a
-// time, up to 5 ms late, while f says so. It needs SetCommitted. f must be quick.
+// time, up to 50 ms late, while f says so. It needs SetCommitted, NoteStored and NoteCommitted. f must be quick.
 func (t *Transport) SetMayRest(f func() bool) { t.rests.allowed.Store(&f) }
 
 // Hurry ends the rests that are under way: all followers are sent what there is.
 func (t *Transport) Hurry() {
 	t.rests.mu.Lock()
 	defer t.rests.mu.Unlock()
-	for _, r := range t.rests.resting {
+	t.rests.endAllLocked()
+}
+
+func (s *rests) endAllLocked() {
+	for _, r := range s.resting {
 		r.end()
 	}
 }
@@ -101,13 +105,20 @@ func (s *rests) noteSent(args *raft.AppendEntriesRequest) {
 }
 
 // noteAnswer learns from a follower's answer whether the group commits without it. Only
-// the first entry tells: the last one is sent to all at the same time.
+// the first entry tells, or one that was overdue: the last one is sent to all at the same time.
 func (p *pipeline) noteAnswer(args *raft.AppendEntriesRequest) {
 	committed := p.t.committed.Load()
 	if committed == nil || len(args.Entries) == 0 {
 		return
 	}
-	spare := (*committed)() >= args.Entries[0].Index
+	p.t.rests.mu.Lock()
+	overdue := p.t.rests.watch.overdue
+	p.t.rests.mu.Unlock()
+	telling := args.Entries[0].Index
+	if overdue <= args.Entries[len(args.Entries)-1].Index {
+		telling = max(telling, overdue)
+	}
+	spare := (*committed)() >= telling
 	if p.rest.spare.Swap(spare) && !spare {
 		p.rest.end()
 	}
@@ -122,7 +133,7 @@ func (p *pipeline) restAfter(args *raft.AppendEntriesRequest, bytes int) {
 	before := r.sent
 	r.sent = time.Now()
 	busy := n > 1 || r.sent.Sub(before) < s.longest/2
-	if !busy || bytes/n > smallEntry || !s.enter(r, args.Entries[n-1].Index) {
+	if !busy || bytes/n > smallEntry || !p.t.enterRest(r, args.Entries[n-1].Index) {
 		return
 	}
 	defer s.leave(r)
@@ -139,9 +150,10 @@ func (p *pipeline) restAfter(args *raft.AppendEntriesRequest, bytes int) {
 	}
 }
 
-// enter begins the rest of a pipeline that has sent the entries up to an index, unless
+// enterRest begins the rest of a pipeline that has sent the entries up to an index, unless
 // its follower is needed, or behind.
-func (s *rests) enter(r *rest, after uint64) bool {
+func (t *Transport) enterRest(r *rest, after uint64) bool {
+	s := &t.rests
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
@@ -153,6 +165,7 @@ func (s *rests) enter(r *rest, after uint64) bool {
 	}
 	r.after, r.bytes = after, 0
 	s.resting = append(s.resting, r)
+	t.watchCommitLocked(after)
 	return true
 }
 

@@ -69,6 +69,16 @@ func TestRestEnds(t *testing.T) {
 				r.Error(err)
 			}
 		},
+		"a commit is overdue": func(r *rester) {
+			r.committed.Store(2)
+			r.leader.NoteStored(3)
+		},
+		"the commit after a timely one is overdue": func(r *rester) {
+			r.committed.Store(3)
+			r.leader.NoteStored(3)
+			r.leader.NoteStored(4)
+			r.leader.NoteCommitted(3)
+		},
 		"hurry":      func(r *rester) { r.leader.Hurry() },
 		"term ends":  func(r *rester) { r.leader.Interrupt() },
 		"it is shut": func(r *rester) { r.spare.Close() },
@@ -94,6 +104,35 @@ func TestRestOutlastsFewEntries(t *testing.T) {
 	}
 	r.leader.Hurry()
 	r.await("the rest's end", done)
+}
+
+func TestRestOutlastsTimelyCommits(t *testing.T) {
+	r := newRester(t, time.Hour)
+	done := r.send(r.spare, entries(1, 1, 10))
+	waitFor(t, "a rest", r.rests)
+	r.leader.NoteStored(3) // as of a barrier, whose commit is not announced
+	waitFor(t, "the end of the watch", func() bool {
+		r.leader.rests.mu.Lock()
+		defer r.leader.rests.mu.Unlock()
+		return r.leader.rests.watch.watched == 0
+	})
+	if !r.rests() {
+		t.Error("it rests no more")
+	}
+	r.leader.Hurry()
+	r.await("the rest's end", done)
+}
+
+// The follower gets the overdue entry together with one that was committed without it.
+func TestNoRestAfterAnOverdueCommit(t *testing.T) {
+	r := newRester(t, time.Hour)
+	done := r.send(r.spare, entries(1, 1, 10))
+	<-r.spare.Consumer()
+	waitFor(t, "a rest", r.rests)
+	r.committed.Store(3)
+	r.leader.NoteStored(4)
+	r.await("the rest's end", done)
+	r.await("the request with entries 3 and 4", r.send(r.spare, entries(2, 2, 10)))
 }
 
 func TestRestEndsInTime(t *testing.T) {

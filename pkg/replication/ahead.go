@@ -95,6 +95,8 @@ func (l groupLog) StoreLogs(logs []*raft.Log) (err error) {
 	defer func() {
 		if err != nil { // or refused entries would keep the log from getting the file that they need
 			l.group.owe(nil, 0)
+		} else if len(logs) > 0 && l.group.ahead.leads() {
+			l.group.trans.NoteStored(logs[len(logs)-1].Index)
 		}
 	}()
 	if l.group.ahead.may(logs) {

@@ -334,6 +334,7 @@ func (g *Group) Snapshot() error {
 }
 
 func (g *Group) snapshot() error {
+	g.trans.Hurry() // a resting follower may lack more than the trailing entries
 	if s, ok := g.store.(sized); ok {
 		if err := g.keep(g.trailing(s)); err != nil {
 			return err

@@ -14,6 +14,7 @@ func TestSlowGroupReleasesOldEntriesThatNoFollowerNeeds(t *testing.T) {
 		stepped(t, 3, func(t *testing.T, h *hosts) {
 			g := h.lead()
 			h.propose(numbers(0, 100-c.missed)...)
+			g.trans.Hurry()
 			pass(moment)
 			if c.down {
 				h.stop(3)
@@ -26,6 +27,7 @@ func TestSlowGroupReleasesOldEntriesThatNoFollowerNeeds(t *testing.T) {
 				must(t, busy.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 200<<10)}))
 			}
 			h.propose("b", "c")
+			g.trans.Hurry()
 			pass(moment)
 			equal(t, len(g.host.dueSnapshots()) == 0, c.kept)
 			must(t, g.Snapshot())

@@ -65,6 +65,9 @@ func (f fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // ApplyBatch waits until the entries are durable here, and has followers that are
 // read from told.
 func (f fsm) ApplyBatch(entries []*raft.Log) []any {
+	if len(entries) > 0 && f.group.ahead.leads() {
+		f.group.trans.NoteCommitted(entries[len(entries)-1].Index)
+	}
 	if err := f.group.ahead.await(entries); err != nil {
 		responses := make([]any, len(entries))
 		for i := range responses {
