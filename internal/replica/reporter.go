@@ -25,6 +25,7 @@ type ReporterOptions struct {
 	Leaders  *peers.Leaders
 	Replicas *Manager
 	Watchdog *watchdog.Watchdog
+	Cores    int
 	// IsCorrupt says whether a replica on any node is known to have a corrupt segment.
 	IsCorrupt func(replica uint64) bool
 	// Rescan asks for another Manager.Reconcile.

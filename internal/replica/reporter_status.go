@@ -122,6 +122,7 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 			shard := o.Machine.(*partition.Shard)
 			s.Partitions, s.Moving = len(shard.Partitions()), g.Compare(o.Reached()) > 0
 			s.ManifestBytes, s.Hot, s.Busy = shard.ManifestBytes()>>20<<20, shard.Hot(), shard.Busy()
+			s.Overloaded, s.Stopped = shard.Overloaded() && rep.hasSpareCore(), o.Group().Stopped() != nil
 		}
 		if all == nil {
 			all = make(map[int32]cluster.ShardStatus)
@@ -129,6 +130,17 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 		all[number], newest = s, max(newest, g.ModRevision)
 	}
 	return all, newest
+}
+
+// hasSpareCore reports whether the node has more cores than busy shards. If not, a split would only add work.
+func (rep *Reporter) hasSpareCore() bool {
+	busy := 0
+	for _, r := range rep.Replicas.Replicas() {
+		if shard, ok := r.Machine.(*partition.Shard); ok && shard.Busy() {
+			busy++
+		}
+	}
+	return busy < rep.Cores
 }
 
 // keepEqual prefers the old of two equal maps, because comparing a map with itself is quick.

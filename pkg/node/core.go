@@ -203,7 +203,7 @@ func (n *Node) openSupervision() (err error) {
 	c := &n.cfg
 	n.reporter = replica.NewReporter(replica.ReporterOptions{
 		Self: n.ID(), Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas, Watchdog: n.turns,
-		IsCorrupt: n.integrity.IsCorrupt, Rescan: n.rescan,
+		IsCorrupt: n.integrity.IsCorrupt, Rescan: n.rescan, Cores: int(n.cfg.cores()),
 	})
 	n.rollbacks = rollback.New(rollback.Options{
 		Self: n.ID(), RebuildTimeout: c.RebuildTimeout, HadView: n.hadView, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas,
@@ -292,6 +292,7 @@ func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds, Board: n.cfg.board,
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
+		SplitOverloaded: n.cfg.shardsFollowLoad,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, Purged: n.tierStore.Purged,
 		StopObstacles: func(node int32) []health.Obstacle { return n.admin.StopObstacles(node, nil) },
 	}, n.log)

@@ -53,7 +53,7 @@ func (w *world) sharesGroups(name string, t cluster.Topic) bool {
 func newSharing(w *world) *sharing {
 	s := &sharing{world: w, open: map[*node][]*openShard{}}
 	for _, g := range w.shards {
-		if !w.view.IsDeleted(g.ID) && !g.closed && !g.inSplit && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes && !w.view.IsInvalid(g.ID) && g.bytes < maxShardBytes && g.NextSlot < math.MaxInt32 {
+		if !w.view.IsDeleted(g.ID) && !g.closed && !g.status.Stopped && !g.inSplit && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes && !w.view.IsInvalid(g.ID) && g.bytes < maxShardBytes && g.NextSlot < math.MaxInt32 {
 			s.open[g.nodes[0]] = append(s.open[g.nodes[0]], &openShard{raftGroup: g})
 		}
 	}

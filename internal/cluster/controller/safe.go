@@ -39,7 +39,7 @@ func (w *world) fits(g *raftGroup, rs []cluster.Replica) (n int) {
 
 // whole reports whether a raft group is settled, with all replicas live and in sync.
 func (w *world) whole(g *raftGroup) bool {
-	return g.settled() && w.fits(g, g.Replicas) == len(g.Replicas)
+	return g.settled() && !g.status.Stopped && w.fits(g, g.Replicas) == len(g.Replicas)
 }
 
 // unsafe returns why a raft group cannot change its replicas to want, or "". The leader adds the new

@@ -71,6 +71,7 @@ type Shard struct {
 	only     func(Identity) bool                    // if set, other partitions are not opened
 	dropped  atomic.Pointer[[]Identity]             // see Dropped
 	heat     heat                                   // of all partitions together
+	load     load
 
 	mu      sync.Mutex
 	used    slots

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,7 +14,7 @@ var void = &outcome{err: ErrNotLeader}
 func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
-	responses := make([]any, len(entries))
+	began, responses := time.Now(), make([]any, len(entries))
 	for i, l := range entries {
 		if l.Type != raft.LogCommand {
 			continue
@@ -44,6 +45,7 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 		s.reannounce = false
 		s.announceAll()
 	}
+	s.load.add(began, time.Now())
 	return responses
 }
 
@@ -115,7 +117,7 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 }
 
 // add creates empty partitions in the current epoch. It skips deleted topics, and slots that were ever used.
-func (s *Shard) add(additions []Addition, time int64) error {
+func (s *Shard) add(additions []Addition, now int64) error {
 	var added []*Partition
 	var deleted []uint32 // these may have files if the entry is replayed
 	defer func() { s.change(added, nil) }()
@@ -138,7 +140,7 @@ func (s *Shard) add(additions []Addition, time int64) error {
 			return fmt.Errorf("partition %s/%d: %w", a.Topic, a.Index, err)
 		}
 		s.touch(p)
-		p.beginEpoch(s.epoch, time)
+		p.beginEpoch(s.epoch, now)
 		p.publish()
 		added = append(added, p)
 	}

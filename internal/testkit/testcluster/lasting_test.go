@@ -58,6 +58,11 @@ func TestBrokenPartitionIsIsolated(t *testing.T) {
 	c.Restart(a)
 	c.awaitFinding(t, a, "replicas-stopped", "bad/0")
 	c.Restart(b)
+	etcd := c.Etcd.Client(t)
+	testwait.True(t, "the status that keeps new partitions out of the shard", func() bool {
+		status, err := etcd.Get(t.Context(), fmt.Sprint("/raftsman/test/status/", leader))
+		return err == nil && len(status.Kvs) == 1 && strings.Contains(string(status.Kvs[0].Value), `"stopped":true`)
+	})
 	c.spread(t, "good", 3)
 	bad.client = c.Client()
 	large := strings.Repeat("x", 900<<10)
