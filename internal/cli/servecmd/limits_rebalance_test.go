@@ -20,3 +20,15 @@ func TestRebalanceLimitsAdaptOnlyIfUnset(t *testing.T) {
 	t.Setenv("RAFTSMAN_REBALANCE_RATE", "50MiB")
 	check(50<<20, 0, "")
 }
+
+func TestShardsFollowTheLoadOnlyIfUnset(t *testing.T) {
+	for file, want := range map[string]int{"": 0, "shards-per-node: 4\n": 4, "shards-per-node: 0\n": -1} {
+		flags, _, err := settingsFor(t, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := flags.fitted().ShardsPerNode; got != want {
+			t.Errorf("%q: ShardsPerNode is %d, want %d", file, got, want)
+		}
+	}
+}

@@ -60,7 +60,7 @@ func TestHealthNamesTheFault(t *testing.T) {
 				for _, partition := range acknowledged {
 					r.awaitAcknowledgement(partition)
 				}
-			})
+			}, func(cfg *node.Config) { cfg.ShardsPerNode = 4 }) // see the next test for fewer
 		})
 	}
 }
