@@ -178,8 +178,8 @@ type Config struct {
 	// each node, and at least 8.
 	RebalanceMoves int
 	// ShardsPerNode is how many raft groups each node leads before new partitions share them, when
-	// this node is the controller (--shards-per-node). Default: one, or four with more than three
-	// nodes, split when they keep a core busy. -1 (0 for the flag), and RaftStoreBoltDB: each partition has its own.
+	// this node is the controller (--shards-per-node). Default: one, which is split when it keeps
+	// a core busy. -1 (0 for the flag), and RaftStoreBoltDB: each partition has its own.
 	ShardsPerNode    int
 	shardsFollowLoad bool // ShardsPerNode was not set
 	// ReplicaRebuildDelay is how long a node may be away before its replicas are

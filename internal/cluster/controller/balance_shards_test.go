@@ -129,3 +129,30 @@ func TestSplitsAndMergesEndWhileANodeIsDrained(t *testing.T) {
 		m.settle()
 	}
 }
+
+// Internal topics leave the nodes a few replicas apart, which is more than a new shard weighs.
+func TestFirstShardsAreSpreadEvenly(t *testing.T) {
+	for _, racks := range []string{"aaaa", "aaaaa", "aaaaaaa", "aaaaaaaaaaaa", "aabbcc", "aaabbbccc", "abcde", "aabbccdd"} {
+		for _, size := range []int{1, 8 * len(racks)} {
+			for internal := range 4 {
+				m := newShardModel(t, 0)
+				m.facts.ShardsPerNode = 1
+				for _, rack := range racks {
+					m.addNodes(string(rack) + "/0")
+				}
+				m.say("paused")
+				for i := range internal {
+					m.say("topic __i%[1]d id=i%[1]d partitions=1 rf=3", i)
+				}
+				m.settle()
+				for i := range 8 * len(racks) / size {
+					m.say("topic t%[1]d id=t%[1]d partitions=%[2]d rf=3", i, size)
+					m.settle()
+				}
+				if replicas, leads := m.counts(); spread(m.model, replicas) > 3 || spread(m.model, leads) > 1 {
+					t.Errorf("racks %s, topics of %d after %d internal ones: replicas %v, leaders %v", racks, size, internal, replicas, leads)
+				}
+			}
+		}
+	}
+}

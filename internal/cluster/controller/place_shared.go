@@ -160,7 +160,7 @@ func (s *sharing) usable(o *openShard, ideal []*node) bool {
 
 // create chooses the nodes of a new shard. It returns nil if the shard would not be usable.
 func (s *sharing) create(leader *node, factor int, ideal []*node) *openShard {
-	nodes := s.pick(factor, nil, leader)
+	nodes := s.pickFollowers(leader, factor)
 	a := cluster.Placement{Epoch: s.view.Meta.Epoch, Generation: 1, Replicas: replicasOn(nodes)}
 	o := &openShard{raftGroup: &raftGroup{RaftGroup: cluster.RaftGroup{Placement: a, NextSlot: 1}, nodes: nodes}, isNew: true}
 	if !s.usable(o, ideal) {
@@ -169,6 +169,24 @@ func (s *sharing) create(leader *node, factor int, ideal []*node) *openShard {
 	addLoad(nodes, 1, 0)
 	s.open[leader] = append(s.open[leader], o)
 	return o
+}
+
+// pickFollowers spreads the open shards evenly, because they get all future partitions. Of two nodes that follow
+// equally many, the one that leads fewer comes first: it cannot follow the shards that it is yet to get.
+func (s *sharing) pickFollowers(leader *node, factor int) []*node {
+	for n, shards := range s.open {
+		n.inOpen[1] = len(shards)
+		for _, o := range shards {
+			for _, follower := range o.nodes[1:] {
+				follower.inOpen[0]++
+			}
+		}
+	}
+	nodes := s.pick(factor, nil, leader)
+	for _, n := range s.order {
+		n.inOpen = [2]int{}
+	}
+	return nodes
 }
 
 // write plans the changes. The shards' keys come first, because they reserve the slots.

@@ -25,7 +25,7 @@ type Options struct {
 	AdaptiveRate bool          // Rate is a minimum
 	// ShardsPerNode is how many shards each node leads before new partitions share them; 0: none are made.
 	ShardsPerNode int
-	// SplitOverloaded halves the shards that keep a core busy. It also says that ShardsPerNode is a default.
+	// SplitOverloaded halves the shards that keep a core busy.
 	SplitOverloaded bool
 	// SystemTopics tells how many replicas topics of the system shall have at least.
 	SystemTopics func(*cluster.View) map[string]int
@@ -83,15 +83,9 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	return runPlanners(view, facts)
 }
 
-// spreadShards replaces the default of one shard where nodes hold different replicas, which one would spread unevenly.
-const spreadShards = 4
-
 func runPlanners(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	if facts.SplitOverloaded && facts.ShardsPerNode > 0 && len(w.order) > 3 {
-		w.facts.ShardsPerNode = spreadShards
-	}
 	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, evacuate, splitLarge, enlarge, followSize, followShards} {
 		planner(w)
 	}
