@@ -45,7 +45,7 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 		s.reannounce = false
 		s.announceAll()
 	}
-	s.load.add(began, time.Now())
+	s.load.add(began, time.Now(), s.cfg.Segments.Writer.Waits())
 	return responses
 }
 
@@ -83,6 +83,7 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	case shardAdd:
 		return nil, s.add(e.additions, e.time)
 	case shardSeal:
+		s.load.restart(time.Now()) // or one overload would cause several splits
 		s.reannounce = true
 		return nil, s.seal(Seal{e.split, l.Index, l.Term}, e.time)
 	}

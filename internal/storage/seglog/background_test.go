@@ -69,6 +69,9 @@ func TestWaitingAppendEnds(t *testing.T) {
 			time.Sleep(time.Second)
 			expect.That(len(done)).Is(t, 1)
 			expect.That(<-done, r.w.Stats().Waiting, r.Size() > 400).Is(t, c.want, 0, c.want == nil)
+			if c.want == nil {
+				expect.That(r.w.Waits() > 0).Is(t, true)
+			}
 			if c.want == syscall.EIO {
 				expect.That(r.w.Stats().TailBytes).Is(t, 0)
 			}

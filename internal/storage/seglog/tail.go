@@ -84,7 +84,8 @@ type tails struct {
 	due     int        // filling chunks that the writer is about to write: full, or sealed
 	closed  bool
 
-	waiters atomic.Int32 // Appends that wait for memory
+	waiters atomic.Int32  // Appends that wait for memory
+	waits   atomic.Uint64 // those that have waited so far
 }
 
 func newTails(budget int64, chunkBytes int, kick func()) *tails {
@@ -166,6 +167,7 @@ func (t *tails) get(l *Log, pos int64, filled *chunk, stop func() error) (*chunk
 		}
 	}
 	if waiting {
+		t.waits.Add(1)
 		t.waiters.Add(-1)
 	}
 	if t.closed {

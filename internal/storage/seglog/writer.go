@@ -189,6 +189,9 @@ func (w *Writer) Stats() WriterStats {
 	return WriterStats{TailBytes: used, WrittenBytes: w.written.Load(), Waiting: int(w.tails.waiters.Load())}
 }
 
+// Waits counts the Appends that have waited for the disk so far.
+func (w *Writer) Waits() uint64 { return w.tails.waits.Load() }
+
 // enqueue has a log written soon: its full chunks, or all it has.
 func (w *Writer) enqueue(l *Log, all bool) {
 	w.mu.Lock()
