@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -79,6 +80,11 @@ func TestRestEnds(t *testing.T) {
 			r.leader.NoteStored(4)
 			r.leader.NoteCommitted(3)
 		},
+		"the commit after an unannounced one is overdue": func(r *rester) {
+			r.committed.Store(3)
+			r.leader.NoteStored(3)
+			r.leader.NoteStored(4)
+		},
 		"hurry":      func(r *rester) { r.leader.Hurry() },
 		"term ends":  func(r *rester) { r.leader.Interrupt() },
 		"it is shut": func(r *rester) { r.spare.Close() },
@@ -133,6 +139,28 @@ func TestNoRestAfterAnOverdueCommit(t *testing.T) {
 	r.leader.NoteStored(4)
 	r.await("the rest's end", done)
 	r.await("the request with entries 3 and 4", r.send(r.spare, entries(2, 2, 10)))
+}
+
+func TestEntryBeforeARestIsTimed(t *testing.T) {
+	r := newRester(t, time.Hour)
+	r.committed.Store(2)
+	r.leader.NoteStored(3)
+	r.await("the rest's end", r.send(r.spare, entries(1, 1, 10)))
+}
+
+func TestOverdueAfterTwiceTheUsualTime(t *testing.T) {
+	for usual, want := range map[time.Duration]time.Duration{0: minOverdue, 3 * time.Millisecond: 6 * time.Millisecond, time.Second: maxOverdue} {
+		synctest.Test(t, func(t *testing.T) {
+			leader, resting := new(Transport), &rest{over: make(chan struct{}, 1)}
+			leader.SetCommitted(func() uint64 { return 0 })
+			leader.rests.resting, leader.rests.watch.usual = []*rest{resting}, usual
+			stored := time.Now()
+			leader.NoteStored(1)
+			if <-resting.over; time.Since(stored) != want {
+				t.Errorf("with commits of %v, the rest ended after %v, want %v", usual, time.Since(stored), want)
+			}
+		})
+	}
 }
 
 func TestRestEndsInTime(t *testing.T) {

@@ -233,7 +233,7 @@ func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit
 		if g.touched {
 			continue
 		}
-		r := b.reach(g, g.weight(), from, racks, takers, want)
+		r := b.reach(g, g.weight(), g.bytes, from, racks, takers, want)
 		if r > rank || r == len(takers) {
 			continue
 		}
@@ -275,8 +275,8 @@ func (b *balancer) byRack(from *node, takers []*node, want wanted) (racks []choi
 }
 
 // reach returns the rank of the best taker for from's replica of a raft group, or len(takers). weight
-// is how many of its partitions would move.
-func (b *balancer) reach(g *raftGroup, weight int, from *node, racks []choice, takers []*node, want wanted) int {
+// and bytes are those of the partitions that would move.
+func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, racks []choice, takers []*node, want wanted) int {
 	best := len(takers)
 	for _, c := range racks {
 		if c.rack != from.rack {
@@ -301,7 +301,7 @@ func (b *balancer) reach(g *raftGroup, weight int, from *node, racks []choice, t
 			if from == g.nodes[0] && !to.wantsLeads() {
 				continue
 			}
-			if want(to, g.bytes, weight) && to.holds(weight, g.bytes) && !slices.Contains(g.nodes, to) {
+			if want(to, bytes, weight) && to.holds(weight, bytes) && !slices.Contains(g.nodes, to) {
 				best = rank
 				break
 			}

@@ -80,8 +80,13 @@ func (b *balancer) splitToLevel() bool {
 			if !slices.Contains(g.nodes, from) {
 				continue
 			}
-			if rank, free := b.reach(g, 1, from, racks, takers, want), b.detachable(g); rank < len(takers) && len(free) > 0 {
-				n := min(b.spare(from, takers[rank]), takers[rank].vacancies(), len(free), len(g.partitions)-1)
+			free := b.detachable(g)
+			if len(free) == 0 {
+				continue
+			}
+			// A node without room for a quarter of the shard is left alone, or small splits would fill its disk.
+			if rank := b.reach(g, 1, max(g.bytes/4, free[0].bytes), from, racks, takers, want); rank < len(takers) {
+				n := min(b.spare(from, takers[rank]), takers[rank].fitting(free), len(g.partitions)-1)
 				b.split(g, free[:n], "no whole shard can balance the nodes")
 				return true
 			}

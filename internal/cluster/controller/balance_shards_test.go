@@ -134,7 +134,7 @@ func TestSplitsAndMergesEndWhileANodeIsDrained(t *testing.T) {
 func TestFirstShardsAreSpreadEvenly(t *testing.T) {
 	for _, racks := range []string{"aaaa", "aaaaa", "aaaaaaa", "aaaaaaaaaaaa", "aabbcc", "aaabbbccc", "abcde", "aabbccdd"} {
 		for _, size := range []int{1, 8 * len(racks)} {
-			for internal := range 4 {
+			for internal := range 9 {
 				m := newShardModel(t, 0)
 				m.facts.ShardsPerNode = 1
 				for _, rack := range racks {
@@ -154,5 +154,51 @@ func TestFirstShardsAreSpreadEvenly(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// fill gives all partitions a size, and each node a disk, whose free space follows the node's replicas.
+func (m *shardModel) fill(partitionBytes int64, disk func(node int32) int64) {
+	m.t.Helper()
+	m.bytes = map[cluster.TopicPartition]int64{}
+	for tp := range m.Assignments.All() {
+		m.bytes[tp] = partitionBytes
+	}
+	for round := 0; round == 0 || m.step(); round++ {
+		replicas := map[int32]int{} // by the shards' keys, which the assignments follow later
+		for _, a := range m.Assignments.All() {
+			for _, r := range m.Shards[a.Shard].Replicas {
+				replicas[r.Node]++
+			}
+		}
+		for id, n := range m.Nodes {
+			if n.Room = disk(id) - int64(replicas[id])*partitionBytes; n.Room <= 0 || round > 200 {
+				m.t.Fatalf("after %d rounds and %d splits: %v", round, m.splits, replicas)
+			}
+			m.Nodes[id] = n
+		}
+	}
+}
+
+func TestShardsAreSplitToFitTheDisks(t *testing.T) {
+	const mib = 1 << 20
+	m := newShardModel(t, 6)
+	m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1
+	m.say("topic a id=a partitions=48 rf=3")
+	m.settle()
+	m.say(`ask o {"kind":"decommission","node":1}`)
+	m.fill(4*mib, func(int32) int64 { return 128 * mib })
+	if replicas, _ := m.counts(); replicas[1] != 0 || m.splits > 10 {
+		t.Errorf("a decommission: %v after %d splits", replicas, m.splits)
+	}
+
+	m = newShardModel(t, 3)
+	m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1
+	m.say("topic a id=a partitions=48 rf=3")
+	m.settle()
+	m.say("node 4")
+	m.fill(4*mib, func(node int32) int64 { return map[bool]int64{true: 50 * mib, false: 500 * mib}[node == 4] })
+	if replicas, _ := m.counts(); replicas[4] < 8 || m.splits > 10 {
+		t.Errorf("a new node with a small disk: %v after %d splits", replicas, m.splits)
 	}
 }

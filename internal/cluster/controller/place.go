@@ -165,8 +165,8 @@ func (w *world) best(taken []*node, here []int, partitions int, bytes int64) (be
 }
 
 // before says whether a is the better place for a replica: the rack with
-// fewer replicas of this partition, then the node in fewer open shards, then the rack that is
-// emptier for its size, then the node with fewer replicas, with fewer partitions in common with
+// fewer replicas of this partition, then the node that follows fewer open shards, then the rack
+// that is emptier for its size, then the node with fewer replicas, with fewer partitions in common with
 // this one's other nodes, with fewer bytes.
 func before(a, b *node, here []int) bool {
 	if !a.takes() && (a.replicas == 0) != (b.replicas == 0) {
@@ -175,8 +175,8 @@ func before(a, b *node, here []int) bool {
 	if x, y := here[a.rack.index], here[b.rack.index]; x != y {
 		return x < y
 	}
-	if a.inOpen != b.inOpen {
-		return slices.Compare(a.inOpen[:], b.inOpen[:]) < 0
+	if a.follows != b.follows {
+		return a.follows < b.follows
 	}
 	if x, y := a.rack.replicas*b.rack.nodes, b.rack.replicas*a.rack.nodes; x != y {
 		return x < y

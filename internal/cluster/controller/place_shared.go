@@ -171,20 +171,18 @@ func (s *sharing) create(leader *node, factor int, ideal []*node) *openShard {
 	return o
 }
 
-// pickFollowers spreads the open shards evenly, because they get all future partitions. Of two nodes that follow
-// equally many, the one that leads fewer comes first: it cannot follow the shards that it is yet to get.
+// pickFollowers spreads the open shards evenly, because they get all future partitions.
 func (s *sharing) pickFollowers(leader *node, factor int) []*node {
-	for n, shards := range s.open {
-		n.inOpen[1] = len(shards)
+	for _, shards := range s.open {
 		for _, o := range shards {
 			for _, follower := range o.nodes[1:] {
-				follower.inOpen[0]++
+				follower.follows++
 			}
 		}
 	}
 	nodes := s.pick(factor, nil, leader)
 	for _, n := range s.order {
-		n.inOpen = [2]int{}
+		n.follows = 0
 	}
 	return nodes
 }

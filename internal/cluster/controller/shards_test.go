@@ -49,7 +49,11 @@ func (m *shardModel) tell() {
 		}
 	}
 	for tp, bytes := range m.bytes {
-		m.Status[m.Assignments.Get(tp).Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = bytes
+		reported := m.Status[m.Shards[m.Assignments.Get(tp).Shard].Replicas[0].Node].Bytes
+		if reported[tp.Topic] == nil {
+			reported[tp.Topic] = map[int32]int64{}
+		}
+		reported[tp.Topic][tp.Partition] = bytes
 	}
 }
 

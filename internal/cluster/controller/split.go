@@ -145,7 +145,7 @@ func splitLarge(w *world) {
 				w.split(g, g.partitions[i:i+1], "it is busy enough to be alone")
 			}
 		case g.status.Overloaded && g.status.Busy && w.facts.SplitOverloaded: // one that is not Busy would be merged again
-			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "that keeps a core busy")
+			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "applying that one's entries takes half of the time")
 		}
 	}
 }

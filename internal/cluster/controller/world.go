@@ -30,11 +30,11 @@ type node struct {
 	room        int64    // bytes that its disk has for more, without those that are on their way
 	relief      relief
 	leaving     string
-	away        bool   // what leaves, leaves because the node is away
-	index       int    // in world.order, for neighbours
-	needed      bool   // see markNeeded
-	beside      int32  // partitions that it shares with those chosen so far, while one is placed
-	inOpen      [2]int // the open shards that it follows, and that it leads, while a shard is placed
+	away        bool  // what leaves, leaves because the node is away
+	index       int   // in world.order, for neighbours
+	needed      bool  // see markNeeded
+	beside      int32 // partitions that it shares with those chosen so far, while one is placed
+	follows     int   // open shards that it follows, while a shard is placed
 }
 
 // takes says that the node may get new replicas.
