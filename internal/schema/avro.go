@@ -24,12 +24,16 @@ type avroType struct {
 	plain    map[string]int // the results of plainBranch
 	size     int            // of a fixed
 
+	aliases    []any // as they are spelled
+	hasDefault bool  // of an enum
+
 	logical          string // empty unless it is known and fits kind
 	precision, scale int
 }
 
 type avroField struct {
 	name         string
+	aliases      []any
 	typ          *avroType
 	defaultValue any
 	hasDefault   bool
@@ -138,7 +142,7 @@ func (names avroNames) parseObject(doc map[string]any, namespace string) (t *avr
 		t.kind, namespace = "record", names.declare(t, doc, namespace)
 		for _, item := range attribute[[]any](doc, "fields") {
 			field, _ := item.(map[string]any)
-			f := avroField{name: attribute[string](field, "name")}
+			f := avroField{name: attribute[string](field, "name"), aliases: attribute[[]any](field, "aliases")}
 			f.defaultValue, f.hasDefault = field["default"]
 			if f.typ, err = names.parse(field["type"], namespace); err != nil {
 				return nil, err
@@ -147,6 +151,7 @@ func (names avroNames) parseObject(doc map[string]any, namespace string) (t *avr
 		}
 	case "enum":
 		names.declare(t, doc, namespace)
+		_, t.hasDefault = doc["default"].(string)
 		for _, symbol := range attribute[[]any](doc, "symbols") {
 			t.symbols = append(t.symbols, fmt.Sprint(symbol))
 		}
@@ -170,6 +175,7 @@ func (names avroNames) declare(t *avroType, doc map[string]any, namespace string
 		namespace = own
 	}
 	t.name = fullName(namespace, attribute[string](doc, "name"))
+	t.aliases = attribute[[]any](doc, "aliases")
 	names[t.name] = t
 	return t.name[:max(strings.LastIndex(t.name, "."), 0)]
 }

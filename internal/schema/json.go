@@ -22,20 +22,26 @@ type jsonCodec struct {
 func newJSONCodec(text string, refs []reference) jsonCodec {
 	return jsonCodec{sync.OnceValues(func() (_ *jsonschema.Schema, err error) {
 		defer recoverValidator(&err)
-		const root = "registry:///"
-		c := jsonschema.NewCompiler()
-		c.DefaultDraft(jsonschema.Draft7)
-		c.UseRegexpEngine(compilePattern)
-		c.UseLoader(referenceLoader(refs))
 		doc, err := parseJSON([]byte(text))
 		if err != nil {
 			return nil, err
 		}
-		if err := c.AddResource(root, doc); err != nil {
-			return nil, err
-		}
-		return c.Compile(root)
+		return compileJSON(doc, referenceLoader(refs), compilePattern)
 	})}
+}
+
+// jsonRoot is the location of the schema that is being compiled.
+const jsonRoot = "registry:///"
+
+func compileJSON(doc any, loader jsonschema.URLLoader, patterns jsonschema.RegexpEngine) (*jsonschema.Schema, error) {
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.UseRegexpEngine(patterns)
+	c.UseLoader(loader)
+	if err := c.AddResource(jsonRoot, doc); err != nil {
+		return nil, err
+	}
+	return c.Compile(jsonRoot)
 }
 
 // referenceLoader resolves $ref to registered references, and never to a file or the network.

@@ -2,9 +2,12 @@ package schema
 
 import (
 	"regexp"
+	"regexp/syntax"
+	"strings"
 	"time"
 
 	"github.com/dlclark/regexp2"
+	ecma "github.com/dlclark/regexp2/syntax"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
@@ -27,4 +30,71 @@ type backtrackingPattern struct{ *regexp2.Regexp }
 func (p backtrackingPattern) MatchString(s string) bool {
 	matched, err := p.Regexp.MatchString(s)
 	return matched && err == nil
+}
+
+// patternByteSteps is the price of parsing one byte of a pattern, where \pL expands to a thousand ranges.
+const patternByteSteps = 100
+
+// pattern is a regular expression in a Definition. It is compiled only when a check needs it and can afford it.
+type pattern struct {
+	text   string
+	size   int    // estimates the compiled program; 0 if Go's engine cannot run it
+	prefix string // what every match begins with, at the start of the string
+}
+
+// foldsCase finds the flag with which Go's parser takes milliseconds for each range of characters.
+var foldsCase = regexp.MustCompile(`\(\?[a-zA-Z-]*i`)
+
+func parsePattern(text string) (*pattern, error) {
+	p := &pattern{text: text}
+	if !foldsCase.MatchString(text) {
+		if tree, err := syntax.Parse(text, syntax.Perl); err == nil {
+			p.size = programSize(tree)
+			if tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText && tree.Sub[1].Op == syntax.OpLiteral && tree.Sub[1].Flags&syntax.FoldCase == 0 {
+				p.prefix = string(tree.Sub[1].Rune)
+			}
+			return p, nil
+		}
+	}
+	if _, err := ecma.Parse(text, ecma.ECMAScript); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func programSize(tree *syntax.Regexp) int {
+	size := 1 + len(tree.Rune)
+	for _, sub := range tree.Sub {
+		size += programSize(sub)
+	}
+	return size * max(1, tree.Min, tree.Max)
+}
+
+func (p *pattern) String() string { return p.text }
+
+// MatchString completes jsonschema.Regexp. A Definition validates no documents, so nothing calls it.
+func (p *pattern) MatchString(string) bool {
+	panic("BUG: a pattern of a Definition was used for validation")
+}
+
+// excludes reports whether no string can match both patterns.
+func (p *pattern) excludes(other *pattern) bool {
+	return !strings.HasPrefix(p.prefix, other.prefix) && !strings.HasPrefix(other.prefix, p.prefix)
+}
+
+// match is not certain beyond printable ASCII, where the engines of validators disagree.
+func (c jsonChecker) match(p *pattern, s string) (matches, certain bool) {
+	if !c.spend(1+len(p.text)/32+len(s)) || p.size == 0 || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return false, false
+	}
+	if !c.spend(p.size * (1 + len(s)) / 16) {
+		return false, false
+	}
+	if c.compiled[p] == nil {
+		if !c.spend(entrySteps * p.size) {
+			return false, false
+		}
+		c.compiled[p] = regexp.MustCompile(p.text) // parsePattern has parsed it
+	}
+	return c.compiled[p].MatchString(s), true
 }

@@ -43,12 +43,21 @@ func parseProto(ctx context.Context, text string, refs []reference) (_ *protoFil
 		imports[ref.name] = ref.text
 	}
 	imports[root] = text
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(imports), MaxParallelism: 1}
-	linked, err := compiler.Compile(ctx, root)
+	file, files, err := linkProto(ctx, root, imports)
 	if err != nil {
 		return nil, err
 	}
-	// protodesc validates the files, which the resolver has parsed leniently.
+	return &protoFile{file.Messages(), protoTypes{dynamicpb.NewTypes(files)}}, nil
+}
+
+// linkProto returns a file, and a registry that holds it and all that it imports.
+func linkProto(ctx context.Context, root string, imports protocompile.Resolver) (protoreflect.FileDescriptor, *protoregistry.Files, error) {
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(imports), MaxParallelism: 1}
+	linked, err := compiler.Compile(ctx, root)
+	if err != nil {
+		return nil, nil, err
+	}
+	// protodesc validates the files, which the resolver may have parsed leniently.
 	var set descriptorpb.FileDescriptorSet
 	seen := make(map[string]bool)
 	for queue := []protoreflect.FileDescriptor{linked[0]}; len(queue) > 0; queue = queue[1:] {
@@ -61,13 +70,10 @@ func parseProto(ctx context.Context, text string, refs []reference) (_ *protoFil
 	}
 	files, err := protodesc.NewFiles(&set)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	file, err := files.FindFileByPath(root)
-	if err != nil {
-		return nil, err
-	}
-	return &protoFile{file.Messages(), protoTypes{dynamicpb.NewTypes(files)}}, nil
+	return file, files, err
 }
 
 var errNoMessage = errors.New("the message indexes name no message of the schema")

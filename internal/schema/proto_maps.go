@@ -10,15 +10,16 @@ import (
 // restoreMaps marks the entry types of map fields in a file with this text. A registry that turns a
 // client's descriptor into text writes a map as a repeated message: either with
 // "option map_entry = true", which the compiler refuses, or, like Karapace, without any mark.
-func restoreMaps(messages []*descriptorpb.DescriptorProto, text string) {
+func restoreMaps(messages []*descriptorpb.DescriptorProto, text string) (changed bool) {
 	for _, parent := range messages {
 		for _, m := range parent.GetNestedType() {
 			if hasMapOption(m) || isKeyAndValue(m) && hasMapField(parent, m.GetName(), text) {
-				m.Options = &descriptorpb.MessageOptions{MapEntry: proto.Bool(true)}
+				m.Options, changed = &descriptorpb.MessageOptions{MapEntry: proto.Bool(true)}, true
 			}
 		}
-		restoreMaps(parent.GetNestedType(), text)
+		changed = restoreMaps(parent.GetNestedType(), text) || changed
 	}
+	return changed
 }
 
 func hasMapOption(m *descriptorpb.DescriptorProto) bool {

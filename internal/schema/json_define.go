@@ -1,0 +1,145 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// maxSubschemas bounds the objects and booleans of a JSON Schema with its references. The compiler takes
+// quadratic time, and cannot be interrupted.
+const maxSubschemas = 10_000
+
+// defineJSON validates a schema against the metaschema of its draft. The normal form is its canonical JSON.
+func (d *Definition) defineJSON(ctx context.Context, refs []reference) error {
+	s := &jsonSources{budget: newBudget(ctx), patterns: make(map[string]*pattern)}
+	for _, ref := range refs {
+		doc, err := readJSON(ref.text)
+		if err != nil {
+			return inReference(ref.name, err)
+		}
+		s.refs = append(s.refs, reference{ref.name, canonical(doc)})
+	}
+	doc, err := readJSON(d.text)
+	if err != nil {
+		return err
+	}
+	if err := s.weigh(doc, "", 0); err != nil {
+		return err
+	}
+	compiled, err := compileJSON(doc, s, s.pattern)
+	if err != nil {
+		return cmp.Or(s.err, explainInvalid(err))
+	}
+	d.normal = appendCanonical(nil, doc)
+	d.json, err = simplify(compiled, s.anchors)
+	return cmp.Or(err, s.err)
+}
+
+// explainInvalid picks the first and deepest cause, and drops the location that only the compiler knows.
+func explainInvalid(err error) error {
+	if invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
+		if cause, ok := errors.AsType[*jsonschema.ValidationError](invalid.Err); ok {
+			for len(cause.Causes) > 0 {
+				cause = cause.Causes[0]
+			}
+			where := cmp.Or(strings.TrimSuffix(strings.TrimPrefix(invalid.URL, jsonRoot), "#"), "it")
+			return fmt.Errorf("%s is not a valid JSON Schema: %w", where, cause)
+		}
+	}
+	return errors.New(strings.ReplaceAll(err.Error(), jsonRoot, ""))
+}
+
+// jsonSources gives the compiler documents and patterns, after it has checked what they will cost.
+type jsonSources struct {
+	*budget
+	refs       referenceLoader
+	patterns   map[string]*pattern
+	subschemas int
+	anchors    int // the uses of $dynamicAnchor and $recursiveAnchor
+}
+
+// Load implements jsonschema.URLLoader. A reference is weighed each time, because it can have many locations.
+func (s *jsonSources) Load(location string) (any, error) {
+	doc, err := s.refs.Load(location)
+	if err != nil {
+		return nil, err
+	}
+	s.spend(len(location) * len(s.refs))
+	return doc, s.weigh(doc, "", len(location))
+}
+
+func (s *jsonSources) pattern(text string) (_ jsonschema.Regexp, err error) {
+	if s.patterns[text] == nil {
+		if !s.spend(patternByteSteps * len(text)) {
+			return nil, s.err
+		}
+		if s.patterns[text], err = parsePattern(text); err != nil {
+			return nil, err
+		}
+	}
+	return s.patterns[text], nil
+}
+
+var (
+	// The metaschemas demand unique items in these arrays, and the validator may compare every pair of them.
+	uniqueArrays = regexp.MustCompile(`/(enum|required|type|(dependencies|dependentRequired)/[^/]*)$`)
+	countKeyword = regexp.MustCompile(`^(min|max)(Length|Items|Properties|Contains)$`)
+	pointerToken = strings.NewReplacer("~", "~0", "/", "~1")
+)
+
+// weigh pays for the value at a JSON pointer. For each subschema the compiler keeps the pointer, and a base
+// URL of at most base bytes.
+func (s *jsonSources) weigh(doc any, pointer string, base int) error {
+	switch doc := doc.(type) {
+	case string:
+		s.spend(1 + len(doc)/8)
+	case json.Number:
+		s.spend(4 + len(doc))
+	case bool:
+		s.subschemas++
+		s.spend(len(pointer) + base)
+	case []any:
+		nested := len(slices.DeleteFunc(slices.Clone(doc), func(v any) bool { return kindOf(v) != "array" && kindOf(v) != "object" }))
+		if s.spend(len(pointer)); nested > 1 && uniqueArrays.MatchString(pointer) {
+			s.spend(4 * nested * len(canonical(doc)))
+		}
+		for i, item := range doc {
+			if err := s.weigh(item, pointer+"/"+strconv.Itoa(i), base); err != nil {
+				return err
+			}
+		}
+	case map[string]any:
+		s.subschemas++
+		if id := len(attribute[string](doc, "$id")) + len(attribute[string](doc, "id")); id > 0 {
+			base += id
+			s.spend(s.subschemas) // the compiler searches and copies its list of ids
+		}
+		s.spend(len(pointer) + base)
+		for _, key := range slices.Sorted(maps.Keys(doc)) {
+			if key == "$dynamicAnchor" || key == "$recursiveAnchor" {
+				s.anchors++
+			}
+			if n, _ := attribute[json.Number](doc, key).Float64(); n > 1e19 && countKeyword.MatchString(key) {
+				return fmt.Errorf("%s/%s does not fit in 64 bits", pointer, key)
+			}
+			if err := s.weigh(doc[key], pointer+"/"+pointerToken.Replace(key), base); err != nil {
+				return err
+			}
+		}
+	}
+	if s.subschemas > maxSubschemas {
+		return fmt.Errorf("the schema and its references have more than %d subschemas", maxSubschemas)
+	}
+	s.spend(1 + len(pointer)/64)
+	return s.err
+}
