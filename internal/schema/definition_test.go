@@ -3,12 +3,15 @@ package schema
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 )
 
 func parsed(t testing.TB, format, text string, imports ...Import) *Definition {
@@ -172,30 +175,44 @@ func addChanges(f *testing.F) {
 func FuzzParse(f *testing.F) {
 	addChanges(f)
 	f.Add(byte(1), protoOrder, protoMoney.Text)
-	f.Add(byte(1), parsed(f, Protobuf, protoOrder, protoMoney).Serialized(), protoMoney.Text)
 	f.Fuzz(func(t *testing.T, which byte, text, imported string) {
-		format := formats[int(which)%len(formats)]
 		var imports []Import
 		if imported != "" {
 			imports = []Import{{protoMoney.Name, imported}}
 		}
-		pretty := Pretty(format, text)
-		d, err := Parse(t.Context(), format, text, imports)
-		if err != nil {
-			if strings.Contains(err.Error(), "BUG:") {
-				t.Fatal(err)
-			}
-			return
-		}
-		if !json.Valid(d.Normal()) {
-			t.Errorf("invalid normal form %s", d.Normal())
-		}
-		for _, other := range []string{d.Text(), pretty} {
-			if again := parsed(t, format, other, imports...); !bytes.Equal(again.Normal(), d.Normal()) {
-				t.Errorf("%s became %s", d.Normal(), again.Normal())
-			}
-		}
+		checkParse(t, formats[int(which)%len(formats)], text, imports...)
 	})
+}
+
+// FuzzParseDescriptor mutates descriptors before they are encoded in base64.
+func FuzzParseDescriptor(f *testing.F) {
+	f.Add(must(proto.Marshal(descriptorOf(parsed(f, Protobuf, protoOrder, protoMoney)))))
+	for _, c := range protoChanges {
+		f.Add(must(proto.Marshal(descriptorOf(parsed(f, Protobuf, protoFileOf(c.reader))))))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		checkParse(t, Protobuf, base64.StdEncoding.EncodeToString(data), protoMoney)
+	})
+}
+
+// checkParse requires a valid schema to keep its normal form when it is stored or laid out.
+func checkParse(t *testing.T, format, text string, imports ...Import) {
+	pretty := Pretty(format, text)
+	d, err := Parse(t.Context(), format, text, imports)
+	if err != nil {
+		if strings.HasPrefix(err.Error(), "the schema cannot be parsed: BUG:") {
+			t.Fatal(err)
+		}
+		return
+	}
+	if !json.Valid(d.Normal()) {
+		t.Errorf("invalid normal form %s", d.Normal())
+	}
+	for _, other := range []string{d.Text(), pretty} {
+		if again := parsed(t, format, other, imports...); !bytes.Equal(again.Normal(), d.Normal()) {
+			t.Errorf("%s became %s", d.Normal(), again.Normal())
+		}
+	}
 }
 
 func FuzzConflicts(f *testing.F) {

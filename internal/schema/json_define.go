@@ -19,9 +19,12 @@ import (
 // quadratic time, and cannot be interrupted.
 const maxSubschemas = 10_000
 
+// valueSteps is the price of any JSON value, for which the compiler may keep an error.
+const valueSteps = 80
+
 // defineJSON validates a schema against the metaschema of its draft. The normal form is its canonical JSON.
 func (d *Definition) defineJSON(ctx context.Context, refs []reference) error {
-	s := &jsonSources{budget: newBudget(ctx), patterns: make(map[string]*pattern)}
+	s := &jsonSources{budget: newBudget(ctx), patterns: make(map[string]*pattern), targets: make(map[[2]string]bool)}
 	for _, ref := range refs {
 		doc, err := readJSON(ref.text)
 		if err != nil {
@@ -33,7 +36,7 @@ func (d *Definition) defineJSON(ctx context.Context, refs []reference) error {
 	if err != nil {
 		return err
 	}
-	if err := s.weigh(doc, "", 0); err != nil {
+	if err := s.weigh(doc, "", ""); err != nil {
 		return err
 	}
 	compiled, err := compileJSON(doc, s, s.pattern)
@@ -64,7 +67,9 @@ type jsonSources struct {
 	*budget
 	refs       referenceLoader
 	patterns   map[string]*pattern
+	targets    map[[2]string]bool // of $ref, by base and value
 	subschemas int
+	names      int // ids and anchors
 	anchors    int // the uses of $dynamicAnchor and $recursiveAnchor
 }
 
@@ -75,7 +80,7 @@ func (s *jsonSources) Load(location string) (any, error) {
 		return nil, err
 	}
 	s.spend(len(location) * len(s.refs))
-	return doc, s.weigh(doc, "", len(location))
+	return doc, s.weigh(doc, "", location)
 }
 
 func (s *jsonSources) pattern(text string) (_ jsonschema.Regexp, err error) {
@@ -97,17 +102,16 @@ var (
 	pointerToken = strings.NewReplacer("~", "~0", "/", "~1")
 )
 
-// weigh pays for the value at a JSON pointer. For each subschema the compiler keeps the pointer, and a base
-// URL of at most base bytes.
-func (s *jsonSources) weigh(doc any, pointer string, base int) error {
+// weigh pays for the value at a JSON pointer. The base joins the ids around it, and so is as long as its URL.
+func (s *jsonSources) weigh(doc any, pointer, base string) error {
+	depth := strings.Count(pointer, "/")
 	switch doc := doc.(type) {
 	case string:
-		s.spend(1 + len(doc)/8)
+		s.spend(len(doc) / 8)
 	case json.Number:
-		s.spend(4 + len(doc))
+		s.spend(4 * len(doc))
 	case bool:
-		s.subschemas++
-		s.spend(len(pointer) + base)
+		s.subschema(pointer, base, depth)
 	case []any:
 		nested := len(slices.DeleteFunc(slices.Clone(doc), func(v any) bool { return kindOf(v) != "array" && kindOf(v) != "object" }))
 		if s.spend(len(pointer)); nested > 1 && uniqueArrays.MatchString(pointer) {
@@ -119,20 +123,11 @@ func (s *jsonSources) weigh(doc any, pointer string, base int) error {
 			}
 		}
 	case map[string]any:
-		s.subschemas++
-		if id := len(attribute[string](doc, "$id")) + len(attribute[string](doc, "id")); id > 0 {
-			base += id
-			s.spend(s.subschemas) // the compiler searches and copies its list of ids
-		}
-		s.spend(len(pointer) + base)
+		base += attribute[string](doc, "$id") + attribute[string](doc, "id")
+		s.subschema(pointer, base, depth)
 		for _, key := range slices.Sorted(maps.Keys(doc)) {
-			if key == "$dynamicAnchor" || key == "$recursiveAnchor" {
-				s.anchors++
-			}
-			if n, _ := attribute[json.Number](doc, key).Float64(); n > 1e19 && countKeyword.MatchString(key) {
-				return fmt.Errorf("%s/%s does not fit in 64 bits", pointer, key)
-			}
-			if err := s.weigh(doc[key], pointer+"/"+pointerToken.Replace(key), base); err != nil {
+			at := pointer + "/" + pointerToken.Replace(key)
+			if err := cmp.Or(s.keyword(key, doc[key], at, base), s.weigh(doc[key], at, base)); err != nil {
 				return err
 			}
 		}
@@ -140,6 +135,43 @@ func (s *jsonSources) weigh(doc any, pointer string, base int) error {
 	if s.subschemas > maxSubschemas {
 		return fmt.Errorf("the schema and its references have more than %d subschemas", maxSubschemas)
 	}
-	s.spend(1 + len(pointer)/64)
+	// For each target outside the keywords that it knows, the compiler copies its tables.
+	if len(s.targets)*(s.subschemas+entrySteps*s.names) > maxSteps {
+		return errTooComplex
+	}
+	s.spend(valueSteps + depth*depth/4 + len(pointer)/64)
 	return s.err
+}
+
+// subschema pays for the pointer and the base, which the compiler keeps, and for validating it again with each
+// subschema around it.
+func (s *jsonSources) subschema(pointer, base string, depth int) {
+	s.subschemas++
+	s.spend(2*len(pointer) + len(base) + depth*depth + s.names/4)
+}
+
+func (s *jsonSources) keyword(key string, value any, pointer, base string) error {
+	text, isText := value.(string)
+	switch key {
+	case "$dynamicAnchor", "$recursiveAnchor":
+		s.anchors++
+		s.names++
+	case "$id", "id", "$anchor":
+		if isText {
+			s.names++
+		}
+	case "dependencies", "dependentRequired":
+		entries, _ := value.(map[string]any)
+		s.subschemas += len(entries)
+	case "unevaluatedProperties":
+		s.spend(entrySteps * maxEvaluated)
+	case "$ref", "$dynamicRef", "$recursiveRef":
+		s.targets[[2]string{base, text}] = true
+	}
+	if number, ok := value.(json.Number); ok && countKeyword.MatchString(key) {
+		if n, _ := number.Float64(); n > 1e19 {
+			return fmt.Errorf("%s does not fit in 64 bits", pointer)
+		}
+	}
+	return nil
 }

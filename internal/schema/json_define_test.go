@@ -43,6 +43,7 @@ func TestJSONValidity(t *testing.T) {
 		{`{"maxLength":1e100}`, "64 bits"},
 		{`{"allOf":[` + repeat(maxSubschemas, "{}", ",") + `]}`, "subschemas"},
 		{`{"properties":{"` + strings.Repeat("n", 100_000) + `":{"allOf":[` + repeat(1000, "{}", ",") + `]}}}`, "too complex"},
+		{`{"$ref":"#/$defs/1","$defs":{` + repeat(5000, `"%[1]d":{"$ref":"#/$defs/%[2]d"}`, ",") + `}}`, "too complex"},
 		{`{"enum":[` + repeat(5000, "[%[1]d]", ",") + `]}`, "too complex"},
 		{`{"pattern":"` + strings.Repeat(`\\pL`, 100_000) + `"}`, "too complex"},
 	})

@@ -199,7 +199,7 @@ func (c jsonChecker) objects(r *jsonNode, w facts) []Conflict {
 		return "/" + keyword + "/" + pointerToken.Replace(clip(name, maxConflictBytes))
 	}
 	for _, name := range r.required {
-		if c.spend(1+len(w)) && !slices.ContainsFunc(w, func(n *jsonNode) bool { _, ok := slices.BinarySearch(n.required, name); return ok }) {
+		if c.spend((1+len(w))*(1+len(name)/32)) && !slices.ContainsFunc(w, func(n *jsonNode) bool { _, ok := slices.BinarySearch(n.required, name); return ok }) {
 			found.add(c.under(path("properties", name), conflict("the reader requires this property, and the writer does not; make it optional")))
 		}
 	}

@@ -107,7 +107,7 @@ func (c protoChecker) field(r, w protoreflect.FieldDescriptor) []Conflict {
 		return conflict("the writer may repeat this field, but the reader keeps only one value")
 	case r.IsMap() && !w.IsMap(),
 		r.Kind() != w.Kind() && !slices.Contains(protoWidenings[r.Kind()], w.Kind()),
-		rm != nil && !w.IsMap() && rm.FullName() != wm.FullName():
+		rm != nil && !r.IsMap() && rm.FullName() != wm.FullName():
 		return conflict("the reader's %s cannot hold every value of the writer's %s; use a new field number", typeName(r), typeName(w))
 	case rm != nil && !w.IsMap() && wm.ParentFile() == c.writer.file:
 		return nil // files compares it

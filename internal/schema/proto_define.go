@@ -31,7 +31,7 @@ const (
 
 	// maxDeclarations bounds the messages, fields, enum values and options of a schema with its imports.
 	// Parts of the compiler take quadratic time, and cannot be interrupted.
-	maxDeclarations = 20_000
+	maxDeclarations = 10_000
 )
 
 var (
@@ -86,7 +86,7 @@ func (p *protoDefinition) withDeclarationOrder() (protoreflect.FileDescriptor, e
 	for queue := declared(p.file.Messages()); len(queue) > 0; queue = queue[1:] {
 		line := 1 + queue[0].Messages().Len()
 		for _, f := range slices.Backward(listOf(queue[0].Fields())) {
-			if f.IsMap() || f.Kind() == protoreflect.GroupKind && f.Syntax() == protoreflect.Proto2 {
+			if f.IsMap() || isGroup(f) {
 				line = 1 + f.Message().Index()
 			}
 			locate(f, line)

@@ -88,7 +88,7 @@ func TestProtobufNormal(t *testing.T) {
 		"messages":[{"extensible":{"10-536870911":{}},"fields":{
 			"b":{"default":["0161"],"json":"b","label":"optional","number":"2","type":"bytes"},
 			"f":{"default":["1e+10"],"json":"f","label":"required","number":"1","type":"float"},
-			"g":{"json":"g","label":"repeated","number":"3","type":"group M.G"}},"messages":[{"name":"G"}],"name":"M"}],"syntax":"proto2"}`, nil,
+			"g":{"json":"g","label":"repeated","number":"3","type":"group M.G"}},"groups":{"G":{"name":"G"}},"name":"M"}],"syntax":"proto2"}`, nil,
 		proto2, `syntax = "proto2";`+strings.Replace(proto2, "1e10", "10000000000.0", 1), parsed(t, Protobuf, proto2).Serialized())
 	const edition = `edition = "2023"; option features.field_presence = IMPLICIT; message M { M m = 1 [features.message_encoding = DELIMITED]; }`
 	checkNormal(t, Protobuf, `{
@@ -199,6 +199,7 @@ var protoChanges = []change{
 	{"map<int64, M> b = 1;", "map<int32, M> a = 1;", ""},
 	{"map<int32, bool> a = 1;", "map<int32, string> a = 1;", "M.a.value: the reader's bool"},
 	{"map<int32, bool> a = 1;", "repeated AEntry a = 1; message AEntry { int32 key = 1; bool value = 2; }", "M.a: the reader's map<int32, bool>"},
+	{"repeated M a = 1;", "map<int32, bool> a = 1;", "M.a: the reader's message p.M"},
 	{"oneof o { int32 a = 1; int32 b = 2; }", "int32 a = 1;", ""},
 	{"oneof o { int32 a = 1; int32 b = 2; }", "oneof o { int32 a = 1; }", ""},
 	{"int32 a = 1; int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", ""},

@@ -17,7 +17,8 @@ import (
 )
 
 // normalProto describes a file in canonical JSON. Messages and enum values keep their order, because records
-// name messages by position, and the first value is an enum's default. Printers reorder everything else.
+// name messages by position, and the first value is an enum's default. Printers reorder everything else,
+// including the messages that maps and groups declare.
 func normalProto(ctx context.Context, file protoreflect.FileDescriptor, files *protoregistry.Files) ([]byte, error) {
 	n := protoNormalizer{newBudget(ctx), dynamicpb.NewTypes(files)}
 	syntax := file.Syntax().String()
@@ -83,11 +84,24 @@ type protoScope interface {
 }
 
 func (n protoNormalizer) scope(s protoScope, attributes object) object {
+	fields, groups := listOf(s.Extensions()), make(object)
+	if m, ok := s.(protoreflect.MessageDescriptor); ok {
+		fields = append(fields, listOf(m.Fields())...)
+	}
+	for _, f := range fields {
+		if isGroup(f) {
+			groups[string(f.Message().Name())] = nil
+		}
+	}
 	var messages []any
 	for _, m := range declared(s.Messages()) {
-		messages = append(messages, n.message(m))
+		if _, ok := groups[string(m.Name())]; ok {
+			groups[string(m.Name())] = n.message(m)
+		} else {
+			messages = append(messages, n.message(m))
+		}
 	}
-	attributes["messages"] = messages
+	attributes["messages"], attributes["groups"] = messages, groups
 	attributes["enums"] = byName(listOf(s.Enums()), n.enum)
 	attributes["extensions"] = byName(listOf(s.Extensions()), n.field)
 	return n.element(s.Options(), attributes)
@@ -150,6 +164,11 @@ func typeName(f protoreflect.FieldDescriptor) string {
 		return "enum " + string(f.Enum().FullName())
 	}
 	return f.Kind().String()
+}
+
+// isGroup reports whether a field declares its own message.
+func isGroup(f protoreflect.FieldDescriptor) bool {
+	return f.Kind() == protoreflect.GroupKind && f.Syntax() == protoreflect.Proto2
 }
 
 // realOneof is nil also for an optional field of proto3, which has a oneof of its own.
