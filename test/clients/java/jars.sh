@@ -5,11 +5,12 @@
 #   jars.sh client-3   the Java client of Kafka 3
 #   jars.sh flink      Flink and its Kafka connector
 #   jars.sh debezium   Kafka Connect and Debezium's connector for PostgreSQL
+#   jars.sh avro       Apache Avro's library
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 set=${1:-kafka}
 if ! grep -qF "<id>$set</id>" "$here/pom.xml"; then
-	echo "jars.sh: pom.xml has no set named $set; use kafka, connect, client-3, flink or debezium" >&2
+	echo "jars.sh: pom.xml has no set named $set; use kafka, connect, client-3, flink, debezium or avro" >&2
 	exit 2
 fi
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman

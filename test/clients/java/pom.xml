@@ -11,6 +11,7 @@
     <flink>2.2.1</flink>
     <flink-kafka>5.0.0-2.2</flink-kafka>
     <debezium>3.7.1.Final</debezium>
+    <avro>1.12.1</avro>
   </properties>
   <dependencies>
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
@@ -52,6 +53,12 @@
       <dependencies>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${connect}</version></dependency>
         <dependency><groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>${debezium}</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>avro</id>
+      <dependencies>
+        <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>${avro}</version></dependency>
       </dependencies>
     </profile>
   </profiles>
