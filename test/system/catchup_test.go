@@ -207,29 +207,11 @@ func (u *catchUpRun) choose(test catchUp) (trickling, tail int) {
 	return trickling, tail
 }
 
-// lead kills leaders until a node leads the partition. As many as the partition
-// can do without stay away, else the same two might go on taking turns.
+// lead makes a node the partition's leader, so that its copy is the one that is read.
 func (u *catchUpRun) lead(id int) {
 	u.t.Helper()
-	var down []int
-	spare := (len(u.c.replicasOf("big", 0)) - 1) / 2
-	for range 10 {
-		var leader int
-		waitFor(u.t, "a leader", 30*time.Second, func() bool {
-			leader = u.c.leader("big", 0)
-			return leader > 0 && !slices.Contains(down, leader)
-		})
-		if leader == id {
-			return
-		}
-		if len(down) == spare {
-			back := down[0]
-			down = down[1:]
-			u.c.Restart(back)
-			waitFor(u.t, "the former leader to be in sync", time.Minute, func() bool { return u.c.inSync("big", 0, back) })
-		}
-		u.c.Node(leader).MustKill()
-		down = append(down, leader)
-	}
-	u.t.Errorf("node %d never led, though ten leaders were killed", id)
+	waitFor(u.t, fmt.Sprintf("node %d to lead", id), time.Minute, func() bool {
+		_, err := u.c.raftsman("partition", "transfer", "big/0", "--to", fmt.Sprint(id), "--http", u.c.HTTP[id-1])
+		return err == nil && u.c.leader("big", 0) == id
+	})
 }

@@ -23,6 +23,7 @@ import (
 type ledPartition struct {
 	Topic     string
 	Partition int32
+	Shard     int32
 	Leader    int
 	Term      uint64
 	Replicas  []int

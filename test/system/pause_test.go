@@ -303,6 +303,9 @@ func (x *pausing) keptLeaders(r pauseRound, before map[place]ledPartition, touch
 		if touched[was.Leader] != "" || well <= len(was.Replicas)/2 || r.moves(at) {
 			continue
 		}
+		if x.before[at].Shard != was.Shard { // a move has split it off, and its new raft group has its own term
+			continue
+		}
 		x.tally["leaders that had to stay"]++
 		if now := x.before[at]; now.Leader != was.Leader || now.Term != was.Term {
 			x.t.Errorf("round %d: %v was led by node %d at term %d, to which nothing was done, and is led by node %d at term %d", r.number, at, was.Leader, was.Term, now.Leader, now.Term)
