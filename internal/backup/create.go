@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // Limits of the options.
@@ -210,9 +212,15 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 		renewing.Go(func() { c.renewHolds(ctx, m.ID, held) })
 	}
 	var deleted sync.Map // by topic name
+	var copying sync.WaitGroup
 	for _, t := range compactedFirst(m.Topics) {
+		if t.Name == config.SchemasTopic && !c.atCut { // other compacted topics are read to where they end by then
+			copying.Wait()
+		}
 		for i := range t.Partitions {
+			copying.Add(1)
 			group.Go(func() error {
+				defer copying.Done()
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
@@ -260,12 +268,13 @@ func (c *creator) fillPartition(ctx context.Context, m *Manifest, t Topic, index
 // compactedFirst orders topics so that compaction waits as briefly as possible.
 func compactedFirst(topics []Topic) []Topic {
 	var compacted, others []Topic
-	for _, t := range topics {
+	split := schemasLast(topics)
+	for _, t := range split[0] {
 		if t.Compacted() {
 			compacted = append(compacted, t)
 		} else {
 			others = append(others, t)
 		}
 	}
-	return append(compacted, others...)
+	return slices.Concat(compacted, split[1], others)
 }

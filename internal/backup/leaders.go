@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 const (
@@ -76,6 +78,29 @@ type span struct {
 // ranges asks the leaders where the partitions of some topics begin and end. Partitions for
 // which none has answered after leaderWait are left out.
 func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Duration) (map[topicPartition]span, error) {
+	all := make(map[topicPartition]span)
+	for _, some := range schemasLast(topics) {
+		found, err := s.rangesAtOnce(ctx, some, leaderWait)
+		if maps.Copy(all, found); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// schemasLast splits off the schema registry's topic. Read after the others, it has the schemas of all their records.
+func schemasLast(topics []Topic) (split [2][]Topic) {
+	for _, t := range topics {
+		if t.Name == config.SchemasTopic {
+			split[1] = append(split[1], t)
+		} else {
+			split[0] = append(split[0], t)
+		}
+	}
+	return split
+}
+
+func (s *source) rangesAtOnce(ctx context.Context, topics []Topic, leaderWait time.Duration) (map[topicPartition]span, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}

@@ -72,6 +72,11 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if err := c.checkSelection(m.Topics); err != nil {
 		return m, err
 	}
+	if !c.wanted(config.SchemasTopic) {
+		if found, _ := c.src.topics(ctx, config.SchemasTopic); found.Has(config.SchemasTopic) { // only for a note
+			c.opts.Note("the backup leaves out the schema registry, without which Avro and Protobuf records cannot be read: add the topic " + config.SchemasTopic)
+		}
+	}
 	// This also waits for nodes that still know an earlier topic by one of the names.
 	if err := c.dropDeleted(ctx, &m); err != nil {
 		return m, err

@@ -367,7 +367,9 @@ func (r *restorer) config(t chosen) map[string]string {
 	if t.unprotected {
 		delete(set, config.DeletionProtection)
 	}
-	maps.Copy(set, r.opts.Config)
+	if maps.Copy(set, r.opts.Config); config.IsRegistry(t.into, t.Config) {
+		config.KeepRegistry(set)
+	}
 	return set
 }
 

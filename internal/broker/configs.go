@@ -168,6 +168,9 @@ func (b *Broker) alterTopic(t *cluster.Topic, c kafka.ConfigChange, tiering tier
 		err = keepMirrored(b.Store.View(), *t, c.Replace, next)
 	}
 	if err == nil {
+		err = config.CheckRegistry(c.Resource.Name, false, t.Config, next)
+	}
+	if err == nil {
 		err = tiering.apply(c.Resource.Name, *t, next)
 	}
 	t.Config, t.TieringEpoch = next, b.Store.View().TieringEpoch(*t, next)

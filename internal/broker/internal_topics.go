@@ -20,9 +20,10 @@ const maxStateBytes = 10 << 20
 var internalTopics = map[string]string{
 	coordinator.OffsetsTopic: "offsets.topic",
 	transactions.StateTopic:  "transaction.state.log",
+	config.SchemasTopic:      "offsets.topic", // only its replication factor
 }
 
-// CreateInternalTopic makes a coordinator's topic with three replicas, or as many as there are nodes.
+// CreateInternalTopic makes a coordinator's or the schema registry's topic with three replicas, or as many as there are nodes.
 func (b *Broker) CreateInternalTopic(ctx context.Context, name string) error {
 	v := b.Store.View()
 	brokers := b.configs(v)
@@ -37,10 +38,15 @@ func (b *Broker) CreateInternalTopic(ctx context.Context, name string) error {
 	if live, _ := b.registered(ctx, rf); !b.enoughFor(rf, live) {
 		return fmt.Errorf("%s can't be created yet: it has %d replicas, and %d nodes are there", name, rf, live)
 	}
-	_, err := b.Store.CreateTopic(ctx, name, partitions, int16(rf), map[string]string{
+	settings := map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600",
 		"max.message.bytes": strconv.Itoa(maxStateBytes),
-	})
+	}
+	if name == config.SchemasTopic { // compaction removes a deleted schema's text within a day
+		partitions, settings["segment.bytes"], settings["max.compaction.lag.ms"] = 1, "16777216", "86400000"
+		config.KeepRegistry(settings)
+	}
+	_, err := b.Store.CreateTopic(ctx, name, partitions, int16(rf), settings)
 	if errors.Is(err, cluster.ErrTopicExists) {
 		return nil
 	}
@@ -55,7 +61,9 @@ func (b *Broker) CreateInternalTopic(ctx context.Context, name string) error {
 func (b *Broker) SystemTopics(v *cluster.View) map[string]int {
 	brokers, replicas := b.configs(v), make(map[string]int)
 	for name := range internalTopics {
-		replicas[name], _ = InternalReplicas(brokers, name)
+		if name != config.SchemasTopic || config.IsRegistry(name, v.Topics.Get(name).Config) {
+			replicas[name], _ = InternalReplicas(brokers, name)
+		}
 	}
 	return replicas
 }

@@ -64,7 +64,7 @@ func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec, tieri
 	if err := checkUnreserved(v, spec); err != nil {
 		return t, err
 	}
-	if err := b.configs(v).CheckTopic(t.Config); err != nil {
+	if err := cmp.Or(b.configs(v).CheckTopic(t.Config), config.CheckRegistry(t.Name, true, nil, t.Config)); err != nil {
 		return t, configError(err)
 	}
 	if err := tiering.apply(t.Name, cluster.Topic{}, t.Config); err != nil {

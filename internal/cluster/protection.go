@@ -68,3 +68,9 @@ func (s *Store) CurrentTopic(ctx context.Context, name string) Topic {
 	}
 	return s.View().Topics.Get(name)
 }
+
+// HasTopic asks etcd whether a topic exists. Its only error is ErrUnavailable.
+func (s *Store) HasTopic(ctx context.Context, name string) (bool, error) {
+	cur, err := s.get(ctx, clientv3.OpGet(s.keys.Topic(name)))
+	return err == nil && cur.first(0) != nil, err
+}

@@ -98,12 +98,17 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 		return t, false, fmt.Errorf("%d partitions: the topic has %d, and can't shrink", t.Partitions, last.Partitions)
 	case t.Partitions != last.Partitions && strings.HasPrefix(name, "__"):
 		return t, false, errors.New("the partitions of an internal topic can't be changed")
+	case t.Partitions != last.Partitions && config.IsRegistry(name, last.Config):
+		return t, false, errors.New("the schema registry's topic has one partition")
 	case t.ReplicationFactor != last.ReplicationFactor:
 		return t, false, fmt.Errorf("the replication factor is %d: an operation of kind %s changes it", last.ReplicationFactor, OpReplicationFactor)
 	case typed.Replicas != nil && !maps.EqualFunc(typed.Replicas, last.Replicas, slices.Equal):
 		return t, false, fmt.Errorf("an operation of kind %s changes replicas", OpMove)
 	}
 	if t.Config, err = typedConfig(last.Config, typed.Config); err != nil {
+		return t, false, err
+	}
+	if err := config.CheckRegistry(name, last.ID == "", last.Config, t.Config); err != nil {
 		return t, false, err
 	}
 	switch m := typed.Mirror; {

@@ -55,6 +55,9 @@ func (c *Cluster) Export(ctx context.Context) (*Document, error) {
 	if s.unsecured {
 		s.acls = nil
 	}
+	if config.IsRegistry(config.SchemasTopic, s.topics[config.SchemasTopic].config) {
+		delete(s.topics, config.SchemasTopic)
+	}
 	return &s.Document, err
 }
 

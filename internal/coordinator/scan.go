@@ -26,18 +26,24 @@ type Stored struct {
 // Scan waits until the replica may serve, and visits the log's records in order, without those of
 // aborted transactions. Nobody else may write to the log meanwhile.
 func Scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
-	err := scan(ctx, log, term, visit)
-	if _, _, ok := log.Serves(term); err != nil && !ok {
-		return ErrTermOver
-	}
+	_, err := ScanFrom(ctx, log, term, 0, visit)
 	return err
 }
 
-func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
+// ScanFrom is Scan from the offset that an earlier call has returned. Others may append meanwhile, but not in transactions.
+func ScanFrom(ctx context.Context, log Log, term uint64, from int64, visit func(Stored)) (end int64, _ error) {
 	start, end, err := awaitLog(ctx, log, term)
-	if err != nil {
-		return err
+	if err == nil {
+		err = scan(ctx, log, max(start, from), end, visit)
 	}
+	if _, _, ok := log.Serves(term); err != nil && !ok {
+		return end, ErrTermOver
+	}
+	return end, err
+}
+
+// scan visits no batch from end on.
+func scan(ctx context.Context, log Log, start, end int64, visit func(Stored)) error {
 	open, list, err := log.Outcomes()
 	if err != nil {
 		return err
@@ -61,6 +67,9 @@ func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
 			var b record.Batch
 			if b, chunk, err = record.NextBatch(chunk); err != nil {
 				return fmt.Errorf("batch at offset %d: %w", at, err)
+			}
+			if b.BaseOffset() >= end {
+				return nil
 			}
 			if b.LastOffset() < at {
 				return fmt.Errorf("batch with offsets up to %d where %d should be", b.LastOffset(), at)

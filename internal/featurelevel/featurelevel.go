@@ -54,6 +54,8 @@ const (
 	BrokerSettings = 7
 	// Protection has delete.topic.enable and deletion.protection.enable in etcd.
 	Protection = 8
+	// Registry has the records of the schema registry, and the requests that nodes forward to its leader.
+	Registry = 8
 )
 
 // Node is a node as its level is judged.

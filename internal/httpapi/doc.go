@@ -12,6 +12,7 @@
 //	POST /cluster/verify  compares the cluster's replicas
 //	GET /debug/pprof/  only with Options.Pprof
 //	GET /, /ui/, /api/dashboard/  the dashboard: internal/httpapi/dashboard
+//	/registry/         the schema registry: internal/registry
 //
 // With Options.Refiller, for raftsman backup restore:
 //

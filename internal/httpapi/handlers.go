@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 func handler(opts Options, m *metrics) http.Handler {
@@ -81,12 +82,16 @@ func handler(opts Options, m *metrics) http.Handler {
 	for _, path := range opts.APIPaths {
 		mux.mux.Handle(path, opts.API)
 	}
+	if opts.Registry != nil {
+		mux.mux.Handle(schema.RegistryPath, opts.Registry)
+		mux.mux.Handle(schema.RegistryPath+"/", opts.Registry)
+	}
 	counted := watchClient(m.count(guarded(opts, mux.mux)))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		markContact(w.Header(), opts.Contact)
 		own := func(path string) bool { return strings.HasPrefix(r.URL.Path, path) } // they have bounds of their own
-		if r.URL.Path == fillPath || slices.ContainsFunc(opts.APIPaths, own) {
+		if r.URL.Path == fillPath || own(schema.RegistryPath+"/") || slices.ContainsFunc(opts.APIPaths, own) {
 			counted.ServeHTTP(w, r)
 			return
 		}

@@ -27,7 +27,7 @@ var (
 	certifies = rule{need: access.NeedTrust, changes: true}
 )
 
-// rules has every route but those of Options.API, which has rules of its own.
+// rules has every route but those of Options.API and Options.Registry, which have rules of their own.
 var rules = map[string]rule{
 	"GET /healthz": anybody, "OPTIONS /healthz": anybody,
 	"GET /readyz": anybody, "OPTIONS /readyz": anybody,

@@ -90,6 +90,9 @@ type Options struct {
 	// Dashboard serves / and all below /ui/ and /api/dashboard/. Default: no such
 	// paths.
 	Dashboard http.Handler
+	// Registry serves what is below schema.RegistryPath. It authenticates callers and bounds what it reads
+	// itself. Default: no such paths.
+	Registry http.Handler
 	// Probes answer load balancers. What is nil has no path.
 	Probes Probes
 	// Gatherer holds what /metrics shows. Default: nothing.

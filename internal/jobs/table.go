@@ -65,6 +65,7 @@ var (
 	Cleanup        = job(Kind{What: "the files of deleted or moved partitions are not cleaned up", Remedy: checkDisk})
 	SegmentRemoval = job(Kind{What: "obsolete segments stay on the disk", Remedy: checkDisk})
 	Coordinator    = job(Kind{What: "a coordinator cannot load its groups or transactions", Remedy: checkRest})
+	Registry       = job(Kind{What: "the schema registry cannot read its topic", Remedy: "if a later release has written the record, upgrade the nodes; otherwise resolve the other findings", Grace: retried})
 	GroupSize      = job(Kind{What: "a group is too large to store", Remedy: "raise max.message.bytes of __consumer_offsets, or reduce the group's members or partitions", Expiry: slow, Scoped: true})
 	Markers        = job(Kind{What: "a transaction cannot end", Remedy: checkRest, Scoped: true})
 )

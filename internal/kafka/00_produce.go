@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -176,6 +177,9 @@ func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) (Topic
 func writable(info TopicInfo) (TopicInfo, error) {
 	if InternalTopic(info.Name) {
 		return info, errInternalTopic(info.Name)
+	}
+	if config.IsRegistry(info.Name, info.Config) {
+		return info, errRegistryTopic
 	}
 	return info, nil
 }

@@ -85,7 +85,7 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 	var unknown []string
 	tried := make(map[string]error)
 	for _, name := range names {
-		if _, twice := tried[name]; twice || !validTopic(name) || InternalTopic(name) {
+		if _, twice := tried[name]; twice || !validTopic(name) || InternalTopic(name) || s.reservedForRegistry(name) {
 			continue
 		}
 		if _, ok := s.backend.Topic(name); ok {

@@ -61,6 +61,9 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 		if len(req.Topics) > maxCreate {
 			err = Errorf(kerr.PolicyViolation, "%d topics in one request, at most %d are allowed.", len(req.Topics), maxCreate)
 		}
+		if err == nil && (s.reservedForRegistry(t.Topic) || config.IsRegistry(t.Topic, spec.Config)) {
+			err = x.authorizeRegistry()
+		}
 		if err = cmp.Or(x.topicOrCluster(x.api.rule.topic, t.Topic), err); err == nil && !req.ValidateOnly {
 			err = x.mutate(int(spec.Partitions), x.version >= 6)
 		}

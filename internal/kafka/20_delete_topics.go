@@ -61,6 +61,9 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		if err == nil && InternalTopic(info.Name) {
 			err = errInternalTopic(info.Name)
 		}
+		if err == nil && s.refuseRegistry(info.Name) != nil {
+			err = x.authorizeRegistry()
+		}
 		if unknownTopic(codeOf(err)) { // as in Kafka
 			err = cmp.Or(s.backend.CheckDeletionEnabled(), err)
 		}

@@ -62,6 +62,9 @@ func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string,
 		err = errInternalTopic(topic)
 	}
 	if err == nil {
+		err = s.refuseRegistry(topic)
+	}
+	if err == nil {
 		s.settle(ctx, x.conn.stop, []electing{{part, -1}})
 		part, err = s.partition(topic, p.Partition)
 	}

@@ -74,6 +74,8 @@ func (s *Server) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopic) (Cre
 		return spec, kerr.UnknownTopicOrPartition
 	case InternalTopic(t.Topic): // its number of partitions says who coordinates a group
 		return spec, errInternalTopic(t.Topic)
+	case s.refuseRegistry(t.Topic) != nil:
+		return spec, errRegistryTopic
 	case added == 0:
 		return spec, Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added < 0:

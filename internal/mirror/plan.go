@@ -132,7 +132,9 @@ func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]
 	if _, set := next[config.DeletionProtection]; !set && config.Bool(t.Skipped[config.DeletionProtection]) && p.view.Level.Level >= featurelevel.Protection {
 		next[config.DeletionProtection] = "true" // a value here stays, so that the copy of a deleted topic can be deleted too
 	}
-	maps.Copy(next, p.mirror.Config)
+	if maps.Copy(next, p.mirror.Config); config.IsRegistry(t.Name, t.Config) {
+		config.KeepRegistry(next)
+	}
 	warn := func(code, format string, args ...any) {
 		found = append(found, finding(report.Warning, code, t.Name, format, args...))
 	}

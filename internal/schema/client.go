@@ -22,8 +22,8 @@ import (
 const (
 	requestTimeout = 5 * time.Second
 	fetchTimeout   = 15 * time.Second
-	maxSchemaBytes = 4 << 20
-	maxReferences  = 200
+	MaxLinkedBytes = 4 << 20
+	MaxReferences  = 200
 	maxNameBytes   = 500 // of a full name, which each name declared inside it repeats
 )
 
@@ -100,6 +100,7 @@ type client struct {
 	timeout                      time.Duration // of a request
 	base                         string        // without credentials
 	user, password, passwordFile string
+	builtIn                      Get // if set, it sends the requests
 }
 
 // fetch gets and compiles a schema.
@@ -138,8 +139,8 @@ func (c *client) references(ctx context.Context, root source) (refs []reference,
 	seen := make(map[string]bool)
 	var visit func(source) error
 	visit = func(s source) error {
-		if size += len(s.Text); size > maxSchemaBytes || len(seen) > maxReferences {
-			return fmt.Errorf("the schema exceeds %d MiB or %d references", maxSchemaBytes>>20, maxReferences)
+		if size += len(s.Text); size > MaxLinkedBytes || len(seen) > MaxReferences {
+			return fmt.Errorf("the schema exceeds %d MiB or %d references", MaxLinkedBytes>>20, MaxReferences)
 		}
 		for _, ref := range s.References {
 			if seen[ref.Name] {
@@ -202,8 +203,8 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 		return source{}, errInternal
 	case status == http.StatusTooManyRequests, status > http.StatusInternalServerError:
 		cause = fmt.Sprintf("it answered with HTTP status %d", status)
-	case len(body) > maxSchemaBytes:
-		return source{}, fmt.Errorf("the schema exceeds %d MiB", maxSchemaBytes>>20)
+	case len(body) > MaxLinkedBytes:
+		return source{}, fmt.Errorf("the schema exceeds %d MiB", MaxLinkedBytes>>20)
 	case status != http.StatusOK, !isJSON, answer.Text == "":
 		return source{}, fmt.Errorf("the answer (HTTP status %d) holds no schema; check that --schema-registry is a registry's URL", status)
 	default:
@@ -213,6 +214,9 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 }
 
 func (c *client) request(ctx context.Context, path string) (status int, body []byte, err error) {
+	if c.builtIn != nil {
+		return c.builtIn(ctx, path)
+	}
 	ctx, cancel := dial.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, nil)
@@ -232,6 +236,6 @@ func (c *client) request(ctx context.Context, path string) (status int, body []b
 		return 0, nil, errors.Unwrap(err) // without the URL: the error is repeated for other schemas
 	}
 	defer resp.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(resp.Body, maxSchemaBytes+1))
+	body, err = io.ReadAll(io.LimitReader(resp.Body, MaxLinkedBytes+1))
 	return resp.StatusCode, body, err
 }

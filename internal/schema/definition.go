@@ -94,8 +94,8 @@ func checkText(text string) error {
 func checkImports(imports []Import, size int) (refs []reference, err error) {
 	for _, imported := range imports {
 		ref := reference{imported.Name, strings.TrimPrefix(imported.Text, byteOrderMark)}
-		if size += len(ref.name) + len(ref.text); size > maxSchemaBytes || len(imports) > maxReferences {
-			return nil, fmt.Errorf("the schema exceeds %d MiB or %d references", maxSchemaBytes>>20, maxReferences)
+		if size += len(ref.name) + len(ref.text); size > MaxLinkedBytes || len(imports) > MaxReferences {
+			return nil, fmt.Errorf("the schema exceeds %d MiB or %d references", MaxLinkedBytes>>20, MaxReferences)
 		}
 		if err := checkText(ref.text); err != nil {
 			return nil, inReference(ref.name, err)

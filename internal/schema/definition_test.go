@@ -81,7 +81,7 @@ func TestParseLimits(t *testing.T) {
 	}
 	checkRefusals(t, "xml", []refusal{{"<a/>", `format "xml"`}})
 	for want, imports := range map[string][]Import{
-		"200 references":           make([]Import, maxReferences+1),
+		"200 references":           make([]Import, MaxReferences+1),
 		"4 MiB":                    {{"a", strings.Repeat("1", 5<<20)}},
 		`reference "a": line 1, c`: {{"a", "{"}},
 	} {

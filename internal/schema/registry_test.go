@@ -104,7 +104,7 @@ func TestReferences(t *testing.T) {
 	}
 	wantOne(t, decodeValue(t, r, fake.Add("cycle", "AVRO", `"int"`, ref("cycle")), "02"))
 	id := 0
-	for i := range maxReferences + 2 {
+	for i := range MaxReferences + 2 {
 		id = fake.Add(fmt.Sprint(i+1), "AVRO", `"int"`, ref(fmt.Sprint(i)))
 	}
 	wantError(t, decodeValue(t, r, id, "02").Err, "200 references")
@@ -113,7 +113,7 @@ func TestReferences(t *testing.T) {
 func TestOversizedSchema(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, fake := inMemory()
-		wantError(t, decodeValue(t, r, fake.Add("s", "JSON", strings.Repeat(" ", maxSchemaBytes)), "31").Err, "exceeds 4 MiB")
+		wantError(t, decodeValue(t, r, fake.Add("s", "JSON", strings.Repeat(" ", MaxLinkedBytes)), "31").Err, "exceeds 4 MiB")
 	})
 }
 

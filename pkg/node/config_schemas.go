@@ -5,7 +5,7 @@ import "github.com/raftsman/raftsman/internal/schema"
 // SchemaRegistry names the registry with which the console decodes Avro, Protobuf and JSON Schema.
 // The node does not need it to start, or to serve clients.
 type SchemaRegistry struct {
-	// URL is that of a registry with Confluent's API (--schema-registry). Default: none.
+	// URL is that of a registry with Confluent's API (--schema-registry). Default: the built-in one.
 	URL string
 	// User logs in with HTTP basic authentication (--schema-registry-user).
 	User string

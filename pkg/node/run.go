@@ -139,6 +139,7 @@ func (n *Node) parts() []part {
 		{"consumer lag", loop(n.lag.Run)},
 		{"transactions", loop(n.transactions.Run)},
 		{"copying for mirrors", loop(n.copier.Run)},
+		{"schema registry", loop(n.schemas.Run)},
 		{"dashboard", loop(n.dashboard.Run)},
 		{"HTTP server", n.gateway.Run},
 		{"Kafka server", n.serveKafka},

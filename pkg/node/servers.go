@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
+	schemaregistry "github.com/raftsman/raftsman/internal/registry"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -31,6 +32,7 @@ type servers struct {
 	kafka     *kafka.Server
 	forwarder *proxy.Gateway // nil: there is none
 	http      *rpc.Gateway
+	schemas   *schemaregistry.Service
 	dashboard *dashboard.Dashboard
 	gateway   *httpapi.Server
 }
@@ -70,6 +72,7 @@ func (n *Node) openServers() error {
 	if err := n.openHTTPGateway(); err != nil {
 		return err
 	}
+	n.schemas = schemaregistry.New(schemaregistry.Options{Broker: n.broker, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward), Now: n.clock.Now, Logger: n.log, Board: n.cfg.board})
 	if err := n.openDashboard(); err != nil {
 		return err
 	}
@@ -85,7 +88,7 @@ func (n *Node) openServers() error {
 			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(), Etcd: n.cfg.etcdWhereabouts,
 			JoinSecret: seed.Secret(n.cfg.Security.JoinSecretFile), GatewaySecret: seed.Secret(n.cfg.Security.GatewaySecretFile),
 		},
-		KafkaAddrs: n.kafkaAdvertised(), Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
+		KafkaAddrs: n.kafkaAdvertised(), Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard, Registry: n.schemas,
 	})
 	return err
 }
@@ -187,7 +190,7 @@ func (n *Node) openDashboard() error {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs
 		},
-		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas,
+		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas, BuiltInSchemas: n.schemas.Reader,
 		Submit: func(ctx context.Context, op cluster.Op) (string, error) {
 			submitted, err := httpapi.Submit(ctx, n.admin, "", op)
 			return submitted.ID, err

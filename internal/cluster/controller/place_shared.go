@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // A shard with so many partitions or bytes gets no more.
@@ -47,7 +48,7 @@ type join struct {
 // sharesGroups says whether a topic's new partitions go into shards.
 func (w *world) sharesGroups(name string, t cluster.Topic) bool {
 	return w.facts.ShardsPerNode > 0 && w.view.Level.Level >= featurelevel.Shards && w.ids.next < math.MaxInt32/2 &&
-		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__") && !t.Unshared()
+		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__") && !t.Unshared() && !config.IsRegistry(name, t.Config)
 }
 
 func newSharing(w *world) *sharing {

@@ -98,7 +98,7 @@ func (w *Writer) resolve(ctx context.Context, v *cluster.View, topic string, ind
 	t, exists := v.Topics.Lookup(topic)
 	settings := w.opts.Replicas.Settings(v, topic)
 	switch prefix := value(config.DeadLetterPrefix); {
-	case cluster.ValidateTopicName(topic) != nil || strings.HasPrefix(topic, "__"):
+	case cluster.ValidateTopicName(topic) != nil || strings.HasPrefix(topic, "__") || config.IsRegistry(topic, t.Config):
 		return to, problem{fmt.Sprintf("%.250q is not a valid name for a dead-letter topic", topic), chooseAnother}
 	case !strings.HasPrefix(topic, prefix):
 		return to, problem{fmt.Sprintf("the name of topic %s does not begin with %q", topic, prefix), chooseAnother + ", or change the brokers' " + config.DeadLetterPrefix}

@@ -161,11 +161,14 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 		if !choice.encodes(r, schema.Part(part)) {
 			continue
 		}
-		// Errors name the fields of any schema, which otherwise only a decoded record shows.
-		if err := c.authorize(auth.Read, auth.Topic(in.Topic)); err != nil {
-			return nil, err
+		// Errors name the fields of any external schema, which otherwise only a decoded record shows.
+		if c.d.opts.Schemas != nil {
+			if err := c.authorize(auth.Read, auth.Topic(in.Topic)); err != nil {
+				return nil, err
+			}
 		}
-		if err := choice.encode(ctx, c.d.opts.Schemas, r, schema.Part(part)); err != nil {
+		schemas, _ := c.d.schemas(ctx)
+		if err := choice.encode(ctx, schemas, r, schema.Part(part)); err != nil {
 			return nil, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -12,10 +13,24 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
-var errNoRegistry = errors.New("this node has no schema registry; start it with --schema-registry")
+var errNoRegistry = errors.New("the cluster's schema registry is empty; for an external one, start the node with --schema-registry")
+
+// schemas returns the registry for the viewer in ctx, or nil. Viewers with the same key may share what it decodes.
+func (d *Dashboard) schemas(ctx context.Context) (_ *schema.Registry, key string) {
+	if d.opts.Schemas != nil || d.opts.BuiltInSchemas == nil {
+		return d.opts.Schemas, ""
+	}
+	caller := auth.CallerOf(ctx)
+	own := d.opts.BuiltInSchemas(caller)
+	if own != nil && !d.opts.Gate.Super(&caller) {
+		key = fmt.Sprintf("%q %q %s", caller.Principal, caller.Alias, caller.Host)
+	}
+	return own, key
+}
 
 // content is a key or a value, and what the page shows of it.
 type content struct {

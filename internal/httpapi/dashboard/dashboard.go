@@ -53,8 +53,11 @@ type Options struct {
 	Submit func(context.Context, cluster.Op) (string, error)
 	// AllowActions offers actions to other machines although no ACLs are enforced.
 	AllowActions bool
-	// Schemas decodes keys and values. Default: none is decoded.
+	// Schemas is an external registry, which decodes keys and values for all viewers.
 	Schemas *schema.Registry
+	// BuiltInSchemas is used without Schemas. It returns the cluster's own registry with a viewer's rights, or nil.
+	// Default: nothing is decoded.
+	BuiltInSchemas func(auth.Caller) *schema.Registry
 	// Gatherer holds the node's metrics. Default: nothing is measured.
 	Gatherer prometheus.Gatherer
 	// Now is the clock. Default: time.Now.

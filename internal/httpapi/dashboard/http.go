@@ -93,19 +93,20 @@ func (d *Dashboard) routes() *http.ServeMux {
 		if err != nil {
 			return "", nil, err
 		}
+		schemas, viewer := d.schemas(r.Context())
 		if group := r.URL.Query().Get("dead_letters_of"); len(group) > maxName {
 			return "", nil, errors.New("dead_letters_of: it is too long for a group")
 		} else if group != "" {
-			return fmt.Sprintf("letters %d %q %s", count, group, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
-				return k.deadLetters(ctx, topic, group, count, d.opts.Schemas)
+			return fmt.Sprintf("letters %d %q %q %s", count, group, viewer, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
+				return k.deadLetters(ctx, topic, group, count, schemas)
 			}, nil
 		}
 		level, err := isolation(r)
 		if err != nil {
 			return "", nil, err
 		}
-		return fmt.Sprintf("records %d %d %v %s", partition, count, level, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
-			return k.tail(ctx, topic, int32(partition), count, level, d.opts.Schemas)
+		return fmt.Sprintf("records %d %d %v %q %s", partition, count, level, viewer, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
+			return k.tail(ctx, topic, int32(partition), count, level, schemas)
 		}, nil
 	}))
 	return mux

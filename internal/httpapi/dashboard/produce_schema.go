@@ -61,11 +61,11 @@ type topicSubject struct {
 	Denied  bool   `json:"denied,omitempty"` // the viewer can write only plain text
 }
 
-func (d *Dashboard) subjectOf(ctx context.Context, topic string, part schema.Part) topicSubject {
+func (d *Dashboard) subjectOf(ctx context.Context, schemas *schema.Registry, topic string, part schema.Part) topicSubject {
 	s := topicSubject{Subject: topic + "-" + part.String()}
-	if !d.viewer(ctx).sees(auth.Read, auth.Topic(topic)) {
+	if d.opts.Schemas != nil && !d.viewer(ctx).sees(auth.Read, auth.Topic(topic)) {
 		s.Denied, s.Error = true, "you need the permission Read on the topic to use schemas"
-	} else if enc, err := d.opts.Schemas.Encoder(ctx, part, schema.Name{Subject: s.Subject}, ""); err == nil {
+	} else if enc, err := schemas.Encoder(ctx, part, schema.Name{Subject: s.Subject}, ""); err == nil {
 		s.Format = enc.Format()
 	} else if !errors.Is(err, schema.ErrNotFound) {
 		s.Error = err.Error()
@@ -79,9 +79,9 @@ func (d *Dashboard) subjects(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	all := make(map[string]topicSubject)
 	t, err := d.kafka.topic(ctx, r.URL.Query().Get("topic"))
-	if err == nil && d.opts.Schemas != nil {
+	if schemas, _ := d.schemas(ctx); err == nil && schemas != nil {
 		for _, part := range []schema.Part{schema.Key, schema.Value} {
-			all[part.String()] = d.subjectOf(ctx, t.Topic, part)
+			all[part.String()] = d.subjectOf(ctx, schemas, t.Topic, part)
 		}
 	}
 	respond(w, all, err)
@@ -91,11 +91,12 @@ func (d *Dashboard) subjects(w http.ResponseWriter, r *http.Request) {
 func (d *Dashboard) plainTextWarnings(ctx context.Context, r *kgo.Record, choices [2]*schemaChoice) (all []string) {
 	ctx, cancel := dial.WithTimeout(ctx, subjectCheckTimeout)
 	defer cancel()
+	schemas, _ := d.schemas(ctx)
 	for _, part := range []schema.Part{schema.Key, schema.Value} {
-		if d.opts.Schemas == nil || choices[part] != nil || *part.Of(r) == nil || schema.IsNamed(r, part) {
+		if schemas == nil || choices[part] != nil || *part.Of(r) == nil || schema.IsNamed(r, part) {
 			continue
 		}
-		if s := d.subjectOf(ctx, r.Topic, part); s.Format != "" {
+		if s := d.subjectOf(ctx, schemas, r.Topic, part); s.Format != "" {
 			all = append(all, fmt.Sprintf("The %s was stored as plain text, although subject %q has a schema (%s). To encode it, set %[1]s_schema.", part, s.Subject, s.Format))
 		} else if s.Error != "" {
 			all = append(all, fmt.Sprintf("The %s was stored as plain text, and the check for a schema failed: %s", part, s.Error))

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 const (
@@ -70,6 +71,7 @@ type SearchEvent struct {
 type search struct {
 	searchRequest
 	scan    *scan
+	schemas *schema.Registry // nil while there is none
 	filter  filter
 	export  *export // nil in a search for the page
 	matches int
@@ -239,8 +241,11 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 	if s.Limit == 1 {
 		shown = shownSize{1 << 20, 64 << 10}
 	}
+	if s.schemas == nil {
+		s.schemas, _ = d.schemas(ctx)
+	}
 	err = s.scan.read(ctx, func(r *kgo.Record) bool {
-		decoded := decodedRecord{Record: r, schemas: d.opts.Schemas}
+		decoded := decodedRecord{Record: r, schemas: s.schemas}
 		switch {
 		case !s.filter.wants(ctx, &decoded):
 		case s.export != nil:

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 const (
@@ -116,6 +118,10 @@ func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.
 	if err.Code() == connect.CodeUnauthenticated {
 		w.Header().Set("WWW-Authenticate", access.Challenge)
 	}
+	if forRegistry(r) {
+		refuseForRegistry(w, err)
+		return
+	}
 	if g.errors.IsSupported(r) {
 		_ = g.errors.Write(w, r, err) // an error means that the client has gone
 		return
@@ -129,9 +135,25 @@ func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.
 	http.Error(w, err.Message(), status)
 }
 
+func forRegistry(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, schema.RegistryPath) }
+
+// refuseForRegistry answers as the schema registry does, whose clients retry after a 503.
+func refuseForRegistry(w http.ResponseWriter, err *connect.Error) {
+	status := http.StatusServiceUnavailable
+	if err.Code() == connect.CodePermissionDenied {
+		status = http.StatusForbidden
+	} else if w.Header().Get("Retry-After") == "" && err.Code() == connect.CodeResourceExhausted {
+		status = http.StatusRequestEntityTooLarge
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]any{"error_code": status, "message": err.Message()}) // an error means that the client has gone
+}
+
 // admit refuses what a web page elsewhere has sent.
 func (g *admission) admit(w http.ResponseWriter, r *http.Request) *connect.Error {
-	if no := g.hosts.Check(r); no != nil {
+	// Serializers call the registry by the names of load balancers, and cannot send guard.HeaderProgram.
+	if no := g.hosts.Check(r); no != nil && (!forRegistry(r) || guard.FromBrowser(r)) {
 		return refuse(connect.CodePermissionDenied, "%s: %s", no.Reason, no.Remedy)
 	}
 	no, origin := guard.CrossSite(r), r.Header.Get("Origin")

@@ -28,6 +28,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 const (
@@ -107,7 +108,8 @@ const writeSlack = 5 * time.Second
 
 // ProxyPaths are what a proxy has: the services, and what nodes tell operators.
 func ProxyPaths() []string {
-	return append(Paths(), "/health.json", "/nodes", "/nodes/", "/partitions", "/shards", "/ops", "/ops/", "/rebalance", "/cluster/resize/", "/mirrors", "/mirrors/", "/whoami")
+	return append(Paths(), "/health.json", "/nodes", "/nodes/", "/partitions", "/shards", "/ops", "/ops/", "/rebalance", "/cluster/resize/", "/mirrors", "/mirrors/", "/whoami",
+		schema.RegistryPath, schema.RegistryPath+"/")
 }
 
 // Handler sends on what is asked below ProxyPaths.
@@ -117,7 +119,7 @@ func (p *Proxy) Handler() http.Handler {
 			p.admission.refuse(w, r, refuse(connect.CodeUnavailable, "the request has passed %d nodes already", hops(r.Header)))
 			return
 		}
-		f := &forward{again: readOnly(r)}
+		f := &forward{again: readOnly(r) || forRegistry(r) && r.Method != http.MethodDelete}
 		if !strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // which goes back and forth
 			body, err := io.ReadAll(r.Body)
 			if err != nil {

@@ -100,7 +100,8 @@ func (in *inspection) run(ctx context.Context) (p report.Preflight, err error) {
 	var checks sync.WaitGroup
 	for subject, check := range map[string]func(context.Context) error{
 		"sizes": in.measure, "first batches": in.checkRecords, "groups": in.checkGroups, "transactional ids": in.checkTransactions,
-		"users": in.checkUsers, "ACLs": in.checkACLs, "quotas": in.checkQuotas, "delegation tokens": in.checkTokens,
+		"schemas": in.checkSchemas,
+		"users":   in.checkUsers, "ACLs": in.checkACLs, "quotas": in.checkQuotas, "delegation tokens": in.checkTokens,
 		"exclusions": in.checkExclusions,
 	} {
 		checks.Go(func() { in.unchecked(subject, check(ctx)) })

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -54,6 +55,18 @@ func (in *inspection) selectTopics(matching []source.Topic) {
 	for setting, topics := range skipped {
 		in.addf(report.Warning, "setting-skipped", setting, "this setting is not copied (%s); if raftsman has it, set it with --config", some(topics))
 	}
+}
+
+// checkSchemas warns if the mirror leaves out the source's schema registry.
+func (in *inspection) checkSchemas(ctx context.Context) error {
+	if in.mirror.Matches(config.SchemasTopic) {
+		return nil
+	}
+	found, err := source.List(ctx, in.client, cluster.Mirror{Topics: []string{config.SchemasTopic}})
+	if len(found.Topics) > 0 {
+		in.addf(report.Warning, "schemas-left-out", config.SchemasTopic, "the mirror leaves out the schema registry, without which Avro and Protobuf records cannot be read: select this topic too")
+	}
+	return err
 }
 
 // checkExclusions finds the patterns that exclude nothing, which may be mistyped.

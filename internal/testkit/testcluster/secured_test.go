@@ -68,6 +68,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"console actions", testConsoleActions},
 		{"console listings", testConsoleListings},
 		{"console schemas", testConsoleSchemas},
+		{"schema registry", testRegistryAccess},
 		{"console queue", testConsoleQueue},
 		{"names in health", testHealthHidesNames},
 		{"console quotas", testConsoleQuotas},

@@ -11,16 +11,17 @@ import { operations } from "./operations.js";
 import { transactions } from "./transactions.js";
 import { quotas } from "./quotas.js";
 import { mirror, mirrors } from "./mirrors.js";
+import { schemas, subject } from "./schemas.js";
 import { forgetPassword } from "./logout.js";
 
 await startSession();
 
 const clusterPages = { "": overview, nodes, node, partitions, operations, access, quotas, mirrors, mirror };
-const pages = { topics, topic, records, groups, group, transactions, ...(!session.restricted && clusterPages) };
+const pages = { topics, topic, records, groups, group, transactions, schemas, subject, ...(!session.restricted && clusterPages) };
 const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"],
-  ["access", "Access"], ["quotas", "Quotas"], ["transactions", "Transactions"], ["mirrors", "Mirrors"]].filter(([name]) => name in pages);
+  ["access", "Access"], ["quotas", "Quotas"], ["transactions", "Transactions"], ["mirrors", "Mirrors"], ["schemas", "Schemas"]].filter(([name]) => name in pages);
 const tabKeys = [..."1234567890"];
-const within = { node: "nodes", topic: "topics", records: "topics", group: "groups", mirror: "mirrors" };
+const within = { node: "nodes", topic: "topics", records: "topics", group: "groups", mirror: "mirrors", subject: "schemas" };
 
 const $ = (id) => document.getElementById(id);
 const main = $("main");

@@ -5,6 +5,7 @@ import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFi
 import { heading, session } from "./forms.js";
 import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction, settings } from "./topic-forms.js";
 import { tiersCard } from "./tiers.js";
+import { topicSchemas } from "./schemas.js";
 
 export const topicLink = (name) => link(href("topic", { name }), name);
 
@@ -67,7 +68,7 @@ export function topic(main, query) {
   table.mark = markPartition;
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
   const config = settings(name), total = h("span", {}, "–"), speed = h("span", {}, "–"), readers = h("span", {}, "–");
-  const tiers = tiersCard();
+  const tiers = tiersCard(), subjects = topicSchemas(name);
   let configured = "";
   main.append(heading(name, browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)), about, card, tiers.element, config.element);
   const groups = new Poll("/api/dashboard/groups", null, 10000, (p) => {
@@ -97,7 +98,7 @@ export function topic(main, query) {
         facts([
           ["Records", total], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)], ["Without a leader", bad(t.leaderless, "bad")],
           ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Estimated size", bytes(t.bytes)],
-          ["Records/s", speed], ["Consumer groups", readers], ["Id", h("code", {}, t.id)],
+          ["Records/s", speed], ["Consumer groups", readers], ["Schemas", subjects], ["Id", h("code", {}, t.id)],
           t.mirror_state && ["Mirror", badge("info", t.mirror_state + ", read-only")],
         ]),
       ] : h("p", { class: "none" }, "There is no topic of this name" + (session.principal ? " that you may see." : ".")));

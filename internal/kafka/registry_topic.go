@@ -1,0 +1,32 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+var errRegistryTopic = Errorf(kerr.InvalidTopicException, "%s belongs to the schema registry: use raftsman schema, or the registry's API", config.SchemasTopic)
+
+// refuseRegistry keeps clients from writing to the schema registry's topic, trimming it and growing it.
+func (s *Server) refuseRegistry(topic string) error {
+	if topic != config.SchemasTopic {
+		return nil
+	}
+	if info, _ := s.backend.TopicSummary(topic); config.IsRegistry(topic, info.Config) {
+		return errRegistryTopic
+	}
+	return nil
+}
+
+// reservedForRegistry reports whether a new topic of this name would be in the schema registry's way.
+func (s *Server) reservedForRegistry(topic string) bool {
+	return topic == config.SchemasTopic && s.opts.Level != nil && s.opts.Level() >= featurelevel.Registry
+}
+
+// authorizeRegistry guards the creation and deletion of the schema registry's topic, which affect all applications.
+func (x *exchange) authorizeRegistry() error {
+	return x.conn.srv.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
+}

@@ -1,0 +1,197 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+)
+
+const maxSubject = 1000
+
+// CheckSubject refuses a name that no subject can have.
+func CheckSubject(name string) error {
+	switch {
+	case name == "" || name == "." || name == ".." || len(name) > maxSubject || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+		return Errorf(InvalidSubject, "subject %.100q: use a name of up to %d bytes, without control characters", name, maxSubject)
+	case strings.HasPrefix(name, ":."):
+		return Errorf(InvalidSubject, "subject %q names a context, and contexts are not supported", name)
+	}
+	return nil
+}
+
+// Lookup returns the version of a subject that has a schema.
+func (v View) Lookup(ctx context.Context, subject string, s Schema, deleted bool) (Version, error) {
+	versions, err := v.Versions(subject, deleted)
+	if err != nil {
+		return Version{}, err
+	}
+	d, err := v.draft(s, true)
+	if err != nil {
+		return Version{}, err
+	}
+	found, ok, err := v.match(ctx, d, versions)
+	if err == nil && !ok {
+		err = Errorf(NoSchema, "subject %q does not have this schema", subject)
+	}
+	return found, err
+}
+
+// Register returns the version that has a schema, and the records that add it if the subject has none.
+func (v View) Register(ctx context.Context, subject string, s Schema) (none Version, _ []Record, _ error) {
+	d, err := v.draft(s, false)
+	if err != nil {
+		return none, nil, err
+	}
+	live, _ := v.Versions(subject, false) // none in a new subject
+	if found, ok, err := v.match(ctx, d, live); ok || err != nil {
+		return found, nil, err
+	}
+	if mode, _ := v.Setting(Mode, subject); mode != ReadWrite {
+		return none, nil, errMode(subject, mode)
+	}
+	conflicts, err := v.conflicts(ctx, subject, d, live)
+	if err != nil {
+		return none, nil, err
+	}
+	if len(conflicts) > 0 {
+		level, _ := v.Setting(Config, subject)
+		return none, nil, Errorf(Incompatible, "the schema is incompatible with subject %q, whose compatibility is %s: %s", subject, level, strings.Join(conflicts, "; "))
+	}
+	d.GUID = guidOf(d.Schema, false)
+	identified, isNew := v.c.identify(d.Schema)
+	return v.add(Version{SubjectVersion: SubjectVersion{Subject: subject}, Schema: identified}, isNew)
+}
+
+// add returns the records of a new version, and of its schema on request. Version 0 becomes the subject's next.
+func (v View) add(version Version, withSchema bool) (_ Version, records []Record, _ error) {
+	if version.Version == 0 {
+		last, _ := v.Version(SubjectVersion{version.Subject, Latest}, true) // 0 in a new subject
+		if version.Version = last.Version + 1; last.Version == math.MaxInt32 {
+			return version, nil, Errorf(InvalidVersion, "subject %q has used the highest version number", version.Subject)
+		}
+	}
+	if withSchema {
+		records = append(records, version.Schema.record())
+	}
+	records = append(records, version.record())
+	return version, records, v.c.checkRoom(records)
+}
+
+// Imported is the response to an import.
+type Imported struct {
+	Version
+	Changed bool `json:"changed"`
+}
+
+// Import adds a version of another registry with its id, its GUID, its number and its text, which need not be valid or
+// compatible. If the subject has it, only a soft deletion is taken over.
+func (v View) Import(ctx context.Context, in Version) (none Version, _ []Record, _ error) {
+	if in.ID < 1 || in.ID > math.MaxInt32 || in.Version < 0 || in.Version > math.MaxInt32 {
+		return none, nil, Errorf(InvalidVersion, "ids and versions go from 1 to %d", math.MaxInt32)
+	}
+	d, err := v.draft(in.Schema, true)
+	if err != nil {
+		return none, nil, err
+	}
+	guid, err := uuid.Parse(in.GUID)
+	if in.Schema = (Schema{ID: in.ID, GUID: guid.String(), Type: d.Type, Text: d.Text, References: d.References}); err != nil {
+		in.GUID = guidOf(in.Schema, true)
+	}
+	if v.parse(ctx, d) != nil {
+		d.hash = hashOf(d.Type+" text", []byte(in.Text), d.References, d.refIDs)
+	}
+	if err := ctx.Err(); err != nil {
+		return none, nil, err
+	}
+	in.hash = d.hash
+	v.c.mu.RLock()
+	have := v.c.ids[in.ID]
+	v.c.mu.RUnlock()
+	if have.hash != "" && have.hash != in.hash && !sameText(have, in.Schema) {
+		return none, nil, Errorf(NotPermitted, "id %d belongs to another schema, and an id never changes its content", in.ID)
+	}
+	all, _ := v.Versions(in.Subject, true) // none in a new subject
+	at := slices.IndexFunc(all, func(old Version) bool {
+		return old.Version == in.Version || in.Version == 0 && old.ID == in.ID && !old.Deleted
+	})
+	if at >= 0 && all[at].ID != in.ID {
+		return none, nil, Errorf(NotPermitted, "%s already has the id %d, not %d", in.SubjectVersion, all[at].ID, in.ID)
+	}
+	if at >= 0 && (all[at].Deleted || !in.Deleted) {
+		return all[at], nil, nil
+	}
+	if err := v.checkWritable(in.Subject); err != nil {
+		return none, nil, err
+	}
+	if at >= 0 {
+		in.Version = all[at].Version
+	}
+	return v.add(in, have.Text == "")
+}
+
+// Verdict is the response to a check.
+type Verdict struct {
+	Compatible bool     `json:"is_compatible"`
+	Messages   []string `json:"messages"`
+}
+
+// Check returns why Register would find a schema incompatible. Unless version is 0, only that one is compared.
+func (v View) Check(ctx context.Context, name SubjectVersion, s Schema) (conflicts []string, _ error) {
+	d, err := v.draft(s, false)
+	if err != nil {
+		return nil, err
+	}
+	earlier, _ := v.Versions(name.Subject, false) // none in a new subject
+	if name.Version > 0 || name.Version == Latest && len(earlier) > 0 {
+		one, err := v.Version(name, false)
+		if err != nil {
+			return nil, err
+		}
+		earlier = []Version{one}
+	}
+	if _, ok, err := v.match(ctx, d, earlier); ok || err != nil {
+		return nil, err
+	}
+	return v.conflicts(ctx, name.Subject, d, earlier)
+}
+
+// conflicts compares a parsed draft with earlier versions, as the subject's level says. It stops at the newest one that conflicts.
+func (v View) conflicts(ctx context.Context, subject string, d *draft, earlier []Version) (found []string, _ error) {
+	level, _ := v.Setting(Config, subject)
+	direction, transitive := strings.CutSuffix(level, "_TRANSITIVE")
+	if level == "NONE" {
+		return nil, nil
+	}
+	if !transitive {
+		earlier = earlier[max(len(earlier)-1, 0):]
+	}
+	for _, old := range slices.Backward(earlier) {
+		if old.Type != d.Type {
+			return []string{fmt.Sprintf("version %d has the type %s, not %s", old.Version, old.Type, d.Type)}, nil
+		}
+		previous, err := v.Parse(ctx, old.Schema)
+		if err != nil {
+			return []string{fmt.Sprintf("version %d cannot be compared, so delete it or set the compatibility to NONE: %v", old.Version, err)}, ctx.Err()
+		}
+		if direction != "FORWARD" {
+			for _, c := range d.definition.Conflicts(ctx, previous) {
+				found = append(found, fmt.Sprintf("the new schema cannot read data of version %d: %s", old.Version, c))
+			}
+		}
+		if direction != "BACKWARD" {
+			for _, c := range previous.Conflicts(ctx, d.definition) {
+				found = append(found, fmt.Sprintf("version %d cannot read data of the new schema: %s", old.Version, c))
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found, ctx.Err()
+}

@@ -1,0 +1,173 @@
+package registry
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime/debug"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/registry/catalog"
+	"github.com/raftsman/raftsman/internal/schema"
+)
+
+const (
+	contentType = "application/vnd.schemaregistry.v1+json"
+	// maxBody leaves room for the escapes in a schema of catalog.MaxText.
+	maxBody = 4 << 20
+)
+
+type response struct {
+	status int
+	body   []byte
+}
+
+// rawText is a result that is sent as it is.
+type rawText string
+
+func encode(result any) response {
+	if text, ok := result.(rawText); ok {
+		return response{http.StatusOK, []byte(text)}
+	}
+	var body bytes.Buffer
+	enc := json.NewEncoder(&body)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(result); err != nil {
+		panic("BUG: " + err.Error()) // numbers and strings
+	}
+	return response{http.StatusOK, body.Bytes()}
+}
+
+// refusal is the response for an error. Clients retry after any that is not their own fault.
+func refusal(err error) response {
+	e, known := errors.AsType[*catalog.Error](err)
+	switch {
+	case known:
+	case errors.As(err, new(*access.LoginError)):
+		e = &catalog.Error{Code: catalog.Unauthenticated, Message: err.Error()}
+	case errors.As(err, new(*access.DeniedError)):
+		e = &catalog.Error{Code: catalog.Denied, Message: err.Error()}
+	default:
+		e = &catalog.Error{Code: catalog.Unavailable, Message: err.Error() + "; retry, and see raftsman cluster health"}
+	}
+	return response{e.Status(), encode(e).body}
+}
+
+func (resp response) send(w http.ResponseWriter) {
+	h := w.Header()
+	h.Set("Content-Type", contentType)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	switch resp.status {
+	case http.StatusUnauthorized:
+		h.Set("WWW-Authenticate", access.Challenge)
+	case http.StatusServiceUnavailable:
+		h.Set("Retry-After", "1")
+	}
+	w.WriteHeader(resp.status)
+	_, _ = w.Write(resp.body) // an error means that the client has gone
+}
+
+// ServeHTTP serves the paths below schema.RegistryPath.
+func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	caller, err := s.opts.Access.Identify(r)
+	if err != nil {
+		refusal(err).send(w)
+		return
+	}
+	r = r.WithContext(auth.WithCaller(r.Context(), caller))
+	if strings.HasSuffix(r.URL.EscapedPath(), "/") {
+		trimmed := *r.URL
+		trimmed.Path, trimmed.RawPath = strings.TrimSuffix(trimmed.Path, "/"), strings.TrimSuffix(trimmed.RawPath, "/")
+		r.URL = &trimmed
+	}
+	s.mux.ServeHTTP(w, r)
+}
+
+// as reads the registry in this process, with a caller's rights.
+func (s *Service) as(caller auth.Caller) schema.Get {
+	return func(ctx context.Context, path string) (int, []byte, error) {
+		r, err := http.NewRequestWithContext(auth.WithCaller(ctx, caller), http.MethodGet, schema.RegistryPath+path, http.NoBody)
+		if err != nil {
+			return 0, nil, err
+		}
+		var w recorder
+		s.mux.ServeHTTP(&w, r)
+		return w.status, w.body, nil
+	}
+}
+
+// recorder is an http.ResponseWriter that keeps the response.
+type recorder response
+
+func (*recorder) Header() http.Header      { return http.Header{} }
+func (w *recorder) WriteHeader(status int) { w.status = status }
+func (w *recorder) Write(data []byte) (int, error) {
+	w.body = append(w.body, data...)
+	return len(data), nil
+}
+
+func (s *Service) handler(route route) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+		defer cancel()
+		c := &call{service: s, route: route, r: r, query: r.URL.Query(), caller: auth.CallerOf(ctx)}
+		resp, err := s.serve(ctx, c)
+		if err != nil {
+			resp = refusal(err)
+		}
+		if errors.Is(err, errNoLeader) && c.forwarded() {
+			resp.status = http.StatusMisdirectedRequest
+		}
+		resp.send(w)
+	}
+}
+
+func (s *Service) serve(ctx context.Context, c *call) (none response, err error) {
+	if err := c.authorize(); err != nil {
+		return none, err
+	}
+	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
+		size := c.r.ContentLength
+		if size < 0 || size > maxBody {
+			size = maxBody
+		}
+		if err := s.bodies.Acquire(ctx, size); err != nil {
+			return none, errors.New("the node is busy with other schemas")
+		}
+		defer s.bodies.Release(size)
+		if c.body, err = io.ReadAll(io.LimitReader(c.r.Body, maxBody+1)); err != nil {
+			return none, catalog.Errorf(catalog.BadRequest, "the request cannot be read: %v", err)
+		}
+		if len(c.body) > maxBody {
+			_, _ = io.CopyN(io.Discard, c.r.Body, 4*maxBody) // or the reset of the connection would swallow the refusal
+			return none, catalog.Errorf(catalog.TooLarge, "a request may have %d MiB, and a schema %d MiB", maxBody>>20, catalog.MaxText>>20)
+		}
+	}
+	return s.dispatch(ctx, c)
+}
+
+// run calls the route's handler. A panic fails only the request, and leaves no write waiting.
+func (c *call) run(ctx context.Context, all *catalog.Catalog) (result any, records []catalog.Record, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			c.service.opts.Logger.Error("BUG: the schema registry panicked", "route", c.route.pattern, "panic", cause, "stack", string(debug.Stack()))
+			err = fmt.Errorf("node %d has a bug, which its log shows", c.service.opts.Broker.Self)
+		}
+	}()
+	if c.r.Method == http.MethodPost || c.route.parses || c.query.Get("format") == "serialized" {
+		if err := c.service.parsing.Acquire(ctx, 1); err != nil {
+			return nil, nil, errors.New("the node is busy with other schemas")
+		}
+		defer c.service.parsing.Release(1)
+	}
+	c.view, c.change = all.For(c.sees), nil
+	result, err = c.route.handle(c, ctx)
+	return result, c.change, err
+}

@@ -1,0 +1,178 @@
+// Package registry serves the built-in schema registry, with Confluent's API, on each node's HTTP port.
+// Its state is a catalog, which the compacted topic config.SchemasTopic stores.
+//
+// # A request
+//
+//  1. The node that receives it authenticates the caller. Unless it leads the topic's partition, it forwards
+//     the request with the caller's identity (forward.go).
+//  2. The leader authorizes it (routes.go), confirms its term, and reads to the high watermark, because
+//     mirrors and restores also append.
+//  3. The route's handler computes the response, and the records of a change.
+//  4. The leader appends the records in its term, one change at a time (leader.go).
+//
+// # Non-obvious
+//
+//   - The catalog changes only by reading the log, so an append with an unknown outcome needs no repair.
+//   - A schema that is found by its id is returned without confirming the term: an id never changes its content.
+//   - Clients do not retry a 404. So "not found" needs a confirmed term, or etcd's word that there is no topic.
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/registry/catalog"
+	"github.com/raftsman/raftsman/internal/schema"
+)
+
+const (
+	requestTimeout = 20 * time.Second
+	leaderWait     = 4 * time.Second // before a request without a leader fails
+	retryPause     = 50 * time.Millisecond
+	// parsers is how many requests may parse schemas at once, so that they cannot take a node's cores.
+	parsers = 2
+)
+
+// errNoLeader means that nothing was changed, and that another attempt may succeed.
+var errNoLeader = errors.New(config.SchemasTopic + " has no leader")
+
+// Options of a Service. All are required, except Dial and Board.
+type Options struct {
+	Broker *broker.Broker
+	Access access.HTTP
+	// Dial connects to the HTTP ports of other nodes, as this node. Default: TCP.
+	Dial   dial.Func
+	Now    func() time.Time
+	Logger *slog.Logger
+	Board  *jobs.Board
+}
+
+// Service is a node's part of the registry.
+type Service struct {
+	opts    Options
+	mux     *http.ServeMux
+	peers   *adminclient.Client
+	bodies  *semaphore.Weighted // bytes of the requests in memory
+	parsing *semaphore.Weighted
+	leaders coordinator.Set[*leader]
+}
+
+// New returns a service that can lead once Run is called.
+func New(opts Options) *Service {
+	if opts.Dial == nil {
+		opts.Dial = dial.TCP(time.Second)
+	}
+	transport := dial.HTTP(opts.Dial)
+	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 16, 30*time.Second
+	s := &Service{opts: opts, peers: adminclient.New(transport), bodies: semaphore.NewWeighted(8 * maxBody), parsing: semaphore.NewWeighted(parsers)}
+	s.mux = s.routes()
+	return s
+}
+
+// Run loads the catalog whenever this node leads the topic, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	defer s.peers.Close()
+	defer s.leaders.Wait()
+	for b := s.opts.Broker; ctx.Err() == nil; {
+		changed := b.Changes.Wait()
+		t := b.Store.View().Topics.Get(config.SchemasTopic)
+		if !config.IsRegistry(config.SchemasTopic, t.Config) {
+			t.Partitions = 0
+		}
+		s.leaders.Follow(ctx, t, b.Replicas, func(_ int32, log coordinator.Log, term uint64) *leader { return newLeader(s.opts, t.ID, log, term) })
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Reader returns the registry with a caller's rights and a cache of its own, or nil if it has never had a schema.
+func (s *Service) Reader(caller auth.Caller) *schema.Registry {
+	v := s.opts.Broker.Store.View()
+	if v.Level.Level < featurelevel.Registry || !config.IsRegistry(config.SchemasTopic, v.Topics.Get(config.SchemasTopic).Config) {
+		return nil
+	}
+	return schema.BuiltIn(s.as(caller))
+}
+
+// dispatch gets a call answered, and waits a moment for a leader.
+func (s *Service) dispatch(ctx context.Context, c *call) (response, error) {
+	for until := time.Now().Add(leaderWait); ; {
+		changed := s.opts.Broker.Changes.Wait()
+		resp, err := s.attempt(ctx, c)
+		if !errors.Is(err, errNoLeader) || c.forwarded() || time.Now().After(until) {
+			return resp, err
+		}
+		select {
+		case <-changed:
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return resp, err
+		}
+	}
+}
+
+func (s *Service) attempt(ctx context.Context, c *call) (none response, _ error) {
+	b := s.opts.Broker
+	v := b.Store.View()
+	t, exists := v.Topics.Lookup(config.SchemasTopic)
+	switch {
+	case v.Level.Level < featurelevel.Registry:
+		return none, catalog.Errorf(catalog.Unavailable, "the schema registry needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Registry)
+	case !exists:
+		return s.withoutTopic(ctx, c)
+	case !config.IsRegistry(config.SchemasTopic, t.Config):
+		return none, catalog.Errorf(catalog.Unavailable, "the schema registry needs the topic name %s, which another topic has: copy that topic's records, and delete it", config.SchemasTopic)
+	}
+	id := peers.PartitionID{TopicID: t.ID}
+	if running := s.leaders.Of(0); running != nil && running.Coordinator.topicID == t.ID {
+		if p, open := b.Replicas.Get(id); open {
+			return running.Coordinator.answer(ctx, c, p)
+		}
+	}
+	if c.forwarded() {
+		return none, errNoLeader
+	}
+	return s.forward(ctx, c, id)
+}
+
+// withoutTopic answers from an empty catalog. For a valid change it creates the topic, and returns errNoLeader.
+func (s *Service) withoutTopic(ctx context.Context, c *call) (none response, _ error) {
+	b := s.opts.Broker
+	asking, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	if exists, err := b.Store.HasTopic(asking, config.SchemasTopic); err != nil {
+		return none, fmt.Errorf("find out whether there are schemas: %w", err)
+	} else if exists {
+		return none, errNoLeader
+	}
+	result, records, err := c.run(ctx, catalog.New())
+	if err != nil || len(records) == 0 {
+		return encode(result), err
+	}
+	if mirror := b.MirrorHold(config.SchemasTopic).Mirror; mirror != "" {
+		return none, catalog.Errorf(catalog.NotPermitted, "mirror %s would copy the source's schemas: register them there, or run raftsman mirror set %[1]s --exclude %s",
+			mirror, config.SchemasTopic)
+	}
+	if err := b.CreateInternalTopic(ctx, config.SchemasTopic); err != nil {
+		return none, err
+	}
+	return none, errNoLeader
+}
