@@ -289,7 +289,7 @@ up: image ## build what is missing and start three etcd and three workers
 		echo "$$ETCD_IMAGE can't be pulled: building etcd from source"; \
 		$(MAKE) --no-print-directory image-etcd && export ETCD_IMAGE=raftsman-etcd:dev; \
 	fi; \
-	$(COMPOSE) up -d && echo "brokers: $$(./deploy/brokers.sh)"
+	$(COMPOSE) up -d && echo "brokers: $$(./deploy/brokers.sh)" && echo "schema registry: http://127.0.0.1:$${HTTP_PORT:-8080}/registry"
 
 .PHONY: down
 down: ## stop the containers; their data stays (docker-compose down -v removes it)

@@ -168,7 +168,7 @@ func TestCommands(t *testing.T) {
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
 		})
 	}
-	for _, tc := range slices.Concat(securedCases, txnCases, switchCases, mirrorCases) {
+	for _, tc := range slices.Concat(securedCases, txnCases, schemaCases, switchCases, mirrorCases) {
 		done[tc.path] = true
 	}
 	eachCommand(newRoot(), func(cmd *cobra.Command) {

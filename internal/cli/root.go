@@ -26,6 +26,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/mirrorcmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cli/profilecmd"
+	"github.com/raftsman/raftsman/internal/cli/schemacmd"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
 	"github.com/raftsman/raftsman/internal/cli/txncmd"
@@ -98,7 +99,7 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	cluster := clustercmd.NewCluster()
 	cluster.AddCommand(kafkacmd.NewClusterConfig())
 	root.AddCommand(
-		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), mirrorcmd.New(), clustercmd.NewNode(), clustercmd.NewOps(),
+		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), schemacmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), mirrorcmd.New(), clustercmd.NewNode(), clustercmd.NewOps(),
 		applycmd.NewApply(), applycmd.NewExport(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),

@@ -15,7 +15,7 @@ import (
 
 // tasks are the sections of the top-level help.
 var tasks = []struct{ title, commands string }{
-	{"Topic and Record", "topic produce consume group txn"},
+	{"Topic and Record", "topic produce consume group txn schema"},
 	{"Configuration", "apply export profile config"},
 	{"Security", "user acl quota security"},
 	{"Server", "dev serve gateway healthcheck kubernetes"},

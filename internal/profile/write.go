@@ -24,6 +24,9 @@ const (
 	librdkafkaFile = "librdkafka.conf"
 	javaFile       = "java.properties"
 	etcdctlFile    = "etcdctl.env"
+	// The schema registry's settings have files of their own, because librdkafka refuses unknown ones.
+	registryFile     = "schema-registry.conf"
+	javaRegistryFile = "schema-registry.properties"
 )
 
 // WriteDir writes the settings of each kind of client, for a user with a password or a
@@ -42,6 +45,9 @@ func (p Profile) WriteDir(dir string) error {
 	files := map[string]string{librdkafkaFile: p.librdkafka(), javaFile: p.java()}
 	if p.EtcdCert != "" {
 		files[etcdctlFile] = p.etcdctl()
+	}
+	if len(p.HTTP) > 0 {
+		files[registryFile], files[javaRegistryFile] = p.registrySettings()
 	}
 	for name, text := range files {
 		if err := pki.WriteFile(filepath.Join(dir, name), []byte(text)); err != nil {
@@ -62,7 +68,7 @@ func (p Profile) WriteDir(dir string) error {
 
 // RemoveDir removes what WriteDir wrote.
 func RemoveDir(dir string) (err error) {
-	for _, name := range []string{FileName, librdkafkaFile, javaFile, etcdctlFile, EtcdCertFile} {
+	for _, name := range []string{FileName, librdkafkaFile, javaFile, registryFile, javaRegistryFile, etcdctlFile, EtcdCertFile} {
 		if failed := os.Remove(filepath.Join(dir, name)); !errors.Is(failed, os.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
@@ -111,6 +117,28 @@ func (p Profile) java() string {
 	return lines("%s=%s\n", escapeProperty,
 		"bootstrap.servers", strings.Join(p.Brokers, ","), "security.protocol", p.protocol(), "ssl.truststore.type", "PEM", "ssl.truststore.location", p.CA,
 		"ssl.keystore.type", keystore, "ssl.keystore.location", p.Cert, "sasl.mechanism", p.Mechanism, "sasl.jaas.config", jaas)
+}
+
+// registrySettings returns those of the built-in schema registry, for Confluent's Python client and for its Java client.
+func (p Profile) registrySettings() (python, java string) {
+	var urls []string
+	for _, addr := range p.HTTP {
+		urls = append(urls, "https://"+strings.TrimSuffix(strings.TrimPrefix(addr, "https://"), "/")+"/registry")
+	}
+	var login, source, keystore string
+	if p.User != "" {
+		login, source = p.User+":"+p.Password, "USER_INFO"
+	}
+	if p.Cert != "" {
+		keystore = "PEM"
+	}
+	python = lines("%s=%s\n", strings.Clone,
+		"url", strings.Join(urls, ","), "basic.auth.user.info", login, "ssl.ca.location", p.CA, "ssl.certificate.location", p.Cert, "ssl.key.location", p.Key)
+	java = lines("%s=%s\n", escapeProperty,
+		"schema.registry.url", strings.Join(urls, ","), "basic.auth.credentials.source", source, "basic.auth.user.info", login,
+		"schema.registry.ssl.truststore.type", "PEM", "schema.registry.ssl.truststore.location", p.CA,
+		"schema.registry.ssl.keystore.type", keystore, "schema.registry.ssl.keystore.location", p.Cert)
+	return python, java
 }
 
 // escapeProperty writes a value for java.util.Properties, which reads Latin-1.

@@ -27,6 +27,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/localcluster"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -137,6 +138,10 @@ func (c *Cluster) URLs() (urls []string) {
 	}
 	return urls
 }
+
+// SchemaRegistryURL returns the URL of the built-in schema registry on the first node, for schema.registry.url.
+// With security it needs CAFile and Login.
+func (c *Cluster) SchemaRegistryURL() string { return c.URLs()[0] + schema.RegistryPath }
 
 // Dir returns the directory with the cluster's data. With security its subdirectory "client" has
 // the administrator's settings for other programs: librdkafka.conf, java.properties and profile.yaml.

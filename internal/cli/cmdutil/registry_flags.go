@@ -2,7 +2,6 @@ package cmdutil
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,12 @@ import (
 
 // BindRegistry adds the flags that name a schema registry.
 func BindRegistry(f *pflag.FlagSet, c *schema.Config) {
-	f.StringVar(&c.URL, "schema-registry", "", "URL of the registry that has the records' Avro, Protobuf or JSON schemas")
+	f.StringVar(&c.URL, "schema-registry", "", "URL of the registry that has the records' Avro, Protobuf or JSON schemas (default: the cluster's own)")
+	BindRegistryLogin(f, c)
+}
+
+// BindRegistryLogin adds those flags but the URL.
+func BindRegistryLogin(f *pflag.FlagSet, c *schema.Config) {
 	f.StringVar(&c.User, "schema-registry-user", "", "user that logs in to the schema registry")
 	f.StringVar(&c.PasswordFile, "schema-registry-password-file", "", "file with the password of --schema-registry-user")
 	f.StringVar(&c.CA, "schema-registry-ca", "", "PEM file with the CAs that verify the schema registry (default: the system's)")
@@ -32,12 +36,12 @@ func OverrideRegistry(base, given schema.Config) schema.Config {
 	}
 }
 
-// Registry returns the schema registry that the flags, the environment or the profile name.
+// ExternalRegistry returns the schema registry that the flags, the environment or the profile name.
 // A profile that the command line chooses goes before the environment.
-func Registry(cmd *cobra.Command, flags schema.Config) (*schema.Registry, error) {
+func ExternalRegistry(cmd *cobra.Command, flags schema.Config) (schema.Config, error) {
 	p, err := Profile(cmd.Context())
 	if err != nil {
-		return nil, err
+		return flags, err
 	}
 	const name = "RAFTSMAN_SCHEMA_REGISTRY"
 	lower, higher := schema.Config(p.Registry), schema.Config{
@@ -46,9 +50,17 @@ func Registry(cmd *cobra.Command, flags schema.Config) (*schema.Registry, error)
 	if ProfileOnCommandLine(cmd) {
 		lower, higher = higher, lower
 	}
-	c := OverrideRegistry(OverrideRegistry(lower, higher), flags)
-	if c.URL == "" {
-		return nil, exitcode.Invalid(errors.New("schemas need a registry: give --schema-registry URL, " + name + ", or schema-registry in the profile"))
+	return OverrideRegistry(OverrideRegistry(lower, higher), flags), nil
+}
+
+// Registry returns the external schema registry, or else the cluster's own.
+func Registry(cmd *cobra.Command, flags schema.Config) (*schema.Registry, error) {
+	c, err := ExternalRegistry(cmd, flags)
+	if err != nil {
+		return nil, err
+	}
+	if c == (schema.Config{}) {
+		return schema.BuiltIn(NewRegistryAPI(cmd).Get), nil
 	}
 	registry, err := schema.New(c)
 	if err != nil {

@@ -89,7 +89,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
   raftsman consume orders --partition 0,2 --offset 100 --max 10 --format json
   raftsman consume orders --offset -5                         # the last 5 of each partition
   raftsman consume orders --offset @-1h --until @-30m --value '/"total":[0-9]{4}/'
-  raftsman consume orders --decode --schema-registry http://127.0.0.1:8085
+  raftsman consume orders --decode
   raftsman consume orders --group orders-billing
   raftsman consume orders --share-group orders-workers --max 10
   raftsman consume orders --format '%p %o %d{go[2006-01-02T15:04:05Z07:00]} %k %v\n'

@@ -70,7 +70,7 @@ func (d *devFlags) run(cmd *cobra.Command) (err error) {
 		return cmdutil.Explain(err, d.node.from)
 	}
 	defer func() { err = errors.Join(err, d.addressesFile.remove(), cluster.Close()) }()
-	if err := d.announce(cmd.OutOrStdout(), cluster, dir, time.Since(began)); err != nil {
+	if err := d.announce(cmd.OutOrStdout(), cmd.ErrOrStderr(), cluster, dir, time.Since(began)); err != nil {
 		return err
 	}
 	select {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/localcluster"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 // devAddresses is what a program needs to use raftsman dev. It holds no secrets.
@@ -21,6 +22,7 @@ type devAddresses struct {
 	BootstrapServers string   `json:"bootstrap_servers"`
 	Kafka            []string `json:"kafka"`
 	HTTP             []string `json:"http"`
+	SchemaRegistry   string   `json:"schema_registry"`
 	Etcd             string   `json:"etcd"`
 	DataDir          string   `json:"data_dir"`
 	Profile          string   `json:"profile,omitempty"`
@@ -28,7 +30,7 @@ type devAddresses struct {
 }
 
 // announce says that the cluster is ready, first in the file and then on standard output.
-func (d *devFlags) announce(out io.Writer, c *localcluster.Cluster, dir string, took time.Duration) error {
+func (d *devFlags) announce(out, notes io.Writer, c *localcluster.Cluster, dir string, took time.Duration) error {
 	a := devAddresses{
 		BootstrapServers: strings.Join(c.Brokers(), ","), Kafka: c.Brokers(), Etcd: c.URL(c.Etcd.Client()),
 		DataDir: dir, Profile: c.ProfileFile, PID: os.Getpid(),
@@ -38,6 +40,7 @@ func (d *devFlags) announce(out io.Writer, c *localcluster.Cluster, dir string, 
 		a.HTTP = append(a.HTTP, c.URL(n.HTTP.Client()))
 		kafka, http = append(kafka, n.Kafka.Listen), append(http, n.HTTP.Listen)
 	}
+	a.SchemaRegistry = a.HTTP[0] + schema.RegistryPath
 	if err := d.addressesFile.write(a); err != nil {
 		return fmt.Errorf("--addresses-file: %w", err)
 	}
@@ -54,6 +57,7 @@ func (d *devFlags) announce(out io.Writer, c *localcluster.Cluster, dir string, 
 	if d.node.kafkaAdvertise != "" {
 		more += "; advertised " + a.BootstrapServers
 	}
+	fmt.Fprintln(notes, "schema registry:", a.SchemaRegistry) // scripts parse the line below
 	fmt.Fprintf(out, "ready in %.1fs: kafka %s; http %s; etcd %s; data %s%s\n", took.Seconds(),
 		strings.Join(kafka, ","), strings.Join(http, ","), c.Etcd.Listen, dir, more)
 	return nil
