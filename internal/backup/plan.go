@@ -73,7 +73,7 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		return m, err
 	}
 	if !c.wanted(config.SchemasTopic) {
-		if found, _ := c.src.topics(ctx, config.SchemasTopic); found.Has(config.SchemasTopic) { // only for a note
+		if visible, _ := c.src.topics(ctx); visible.Has(config.SchemasTopic) { // asking by name could be denied
 			c.opts.Note("the backup leaves out the schema registry, without which Avro and Protobuf records cannot be read: add the topic " + config.SchemasTopic)
 		}
 	}
