@@ -68,8 +68,9 @@ func (f *Follower) SettingsToCopy(ctx context.Context, v *cluster.View, brokers 
 		switch g, listed := groups[name]; {
 		case !listed && err != nil:
 			refusal = err
-		// The source must not decide what happens to the records of other topics.
-		case g.Elsewhere, g.Own && !s.started, v.GroupFollowsOther(name, f.mirror):
+		// The source must not decide what happens to the records of other topics. A group that reads only this
+		// mirror's topics follows it, even if the switch of another mirror has taken over all groups.
+		case g.Elsewhere, !s.started && (g.Own || v.GroupFollowsOther(name, f.mirror)):
 			s.moved = true
 		case v.Broken[cluster.GroupConfigKey(name)] != "":
 			refusal = fmt.Errorf("the key %s in etcd is invalid", cluster.GroupConfigKey(name))

@@ -71,6 +71,21 @@ func TestSettingsToCopy(t *testing.T) {
 	f("limit=3", "", "", "", report.GroupSettingsDiffer)
 }
 
+// The switch of one mirror hands over the settings of all groups, also of those that read another mirror's topics.
+func TestSettingsFollowTheMirrorOfTheGroupsTopics(t *testing.T) {
+	v := &cluster.View{Mirrors: map[string]cluster.Mirror{"m": {}, "other": {}}}
+	v.Level.Level = featurelevel.Switches
+	v.GroupConfigs = map[string]cluster.GroupConfig{"g": cluster.GroupConfig{}.Following("other", map[string]string{config.ShareBackoff: "500"})}
+	for _, started := range []bool{false, true} {
+		f := Follower{mirror: "m", list: func(context.Context, string) (map[string]localGroup, error) { return nil, nil }}
+		source := clientutil.GroupConfig{Effective: map[string]string{config.ShareDeliveryLimit: "3"}}
+		f.settings = map[string]shareSettings{"g": {GroupConfig: source, started: started, due: true}}
+		if got := f.SettingsToCopy(t.Context(), v, nil)["g"].Config; (got[config.ShareDeliveryLimit] == "3") != started {
+			t.Errorf("with offsets in the mirror's topics: %t: %v", started, got)
+		}
+	}
+}
+
 func TestImpactOfMissingSettings(t *testing.T) {
 	f := func(s shareSettings, m cluster.Mirror, want report.Impact) {
 		t.Helper()
