@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/torture/history"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -179,7 +180,7 @@ func (r *run) placed(ctx context.Context) ([]health.Partition, error) {
 		return nil, err
 	}
 	for _, p := range all {
-		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == r.deadLetters().topic || p.Topic == offsetsTopic || p.Topic == stateTopic && r.has.transactions {
+		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == r.deadLetters().topic || p.Topic == offsetsTopic || p.Topic == config.SchemasTopic || p.Topic == stateTopic && r.has.transactions {
 			ours = append(ours, p)
 		}
 	}

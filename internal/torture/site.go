@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
 
@@ -108,6 +109,9 @@ func (a Access) Stretch(d time.Duration) time.Duration { return a.run.stretch(d)
 func (a Access) Get(ctx context.Context, n Node, path string, out any) error {
 	return a.run.callOne(ctx, http.MethodGet, n.HTTPAddr(), path, nil, out)
 }
+
+// HTTP returns the client behind Get.
+func (a Access) HTTP() *adminclient.Client { return a.run.web }
 
 // PauseLoad disconnects the run's clients, and keeps them from connecting until resume is called.
 func (a Access) PauseLoad() (resume func()) {

@@ -12,7 +12,7 @@
 // The operator keeps a ledger of the records in its own topics, and reports violations of the rules in
 // rules.go to the history. Procedures that lose a majority first pause the load and wait until all
 // replicas are equal. None of the load's records may then be lost, so the history's checker stays strict.
-// Only the ledger has records that a survivor has missed.
+// Only the ledger has records that a survivor has missed. Another ledger has the registered schemas (schemas.go).
 //
 // # Drills
 //

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
@@ -69,6 +70,7 @@ type drill struct {
 	workers          []worker
 	groups           []*drillGroup
 	trials           *trials
+	schemas          schemaLedger
 
 	mu     sync.Mutex
 	report check.Report
@@ -114,6 +116,11 @@ func (d *drill) setUp(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := await(ctx, d.Timeout, func(ctx context.Context) error {
+		return d.schemas.register(ctx, d.registry(d.primary.HTTP[0]), d.rnd, 0)
+	}); err != nil {
+		return err
+	}
 	const topic = "topic create --if-not-exists --replication-factor 3 -c segment.ms=60000 -c retention.ms=7d "
 	const tiering = "topic alter " + tieredTopic + " -c remote.storage.enable=true -c local.retention.bytes=0"
 	for _, step := range []struct {
@@ -127,7 +134,7 @@ func (d *drill) setUp(ctx context.Context) error {
 		{d.primary, tiering},
 		{d.primary, "group config set " + queueGroup + " share.auto.offset.reset=earliest share.delivery.count.limit=10"},
 		{d.standby, topic + unselectedTopic + " --partitions 1"},
-		{d.standby, fmt.Sprintf("mirror create %s --from %s --topics app-* --replication-factor 3", d.primary.Name, strings.Join(d.primary.Brokers, ","))},
+		{d.standby, fmt.Sprintf("mirror create %s --from %s --topics app-*,%s --replication-factor 3", d.primary.Name, strings.Join(d.primary.Brokers, ","), config.SchemasTopic)},
 		{d.standby, tiering},
 	} {
 		if err := await(ctx, d.Timeout, func(ctx context.Context) error { return d.command(ctx, step.at, step.line, fate{}) }); err != nil {

@@ -57,6 +57,9 @@ func (d *drill) inspect(ctx context.Context) error {
 	for _, g := range d.groups {
 		err = cmp.Or(err, violates(offsetsStay, g.findSkipped(states[d.primary])))
 	}
+	err = cmp.Or(err, await(ctx, patience, func(ctx context.Context) error {
+		return d.schemas.verify(ctx, func(era int) bool { return lost[era] }, d.registry(d.primary.HTTP[0]), d.registry(d.standby.HTTP[0]))
+	}))
 	d.count("inspections")
 	return cmp.Or(d.findLost(writes, lost, states), err)
 }
@@ -72,11 +75,11 @@ func (d *drill) findUnwritable(since time.Time) error {
 	return nil
 }
 
-// findUnsettled fails until a failover would lose nothing, and all nodes are healthy.
+// findUnsettled fails until a failover would lose nothing, and all nodes are healthy. The mirror also copies the registry.
 func (d *drill) findUnsettled(ctx context.Context) error {
 	var status report.Mirror
 	err := d.get(ctx, d.standby.HTTP[0], "/mirrors/"+d.primary.Name, &status)
-	if err != nil || status.States[report.Copying] != len(selectedPartitions) || len(status.Loss) > 0 {
+	if err != nil || status.States[report.Copying] != len(selectedPartitions)+1 || len(status.Loss) > 0 {
 		return violates(mirrorsRun, cmp.Or(err, fmt.Errorf("the partitions of %s are %v, and a failover would lose %q", d.standby.Name, status.States, status.Loss.Brief())))
 	}
 	for _, addr := range slices.Concat(d.primary.HTTP, d.standby.HTTP) {

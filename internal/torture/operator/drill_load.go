@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -64,7 +65,24 @@ func (d *drill) createWorkers() {
 		{options: func(*rand.Rand) []kgo.Opt { return nil }, run: d.produceInOrder, forget: func() {}},
 		d.transactor("transactor-1", kversion.V3_0_0()), d.transactor("transactor-2", kversion.V4_0_0()),
 		d.consumer(), d.shareConsumer(),
+		{options: func(*rand.Rand) []kgo.Opt { return nil }, run: d.registerSchemas, forget: func() {}},
 	}
+}
+
+func (d *drill) registry(addr string) registryCall { return registryAt(adminclient.Once(d.dial), addr) }
+
+// registerSchemas also reads from the other site, which has all that an inspection has found there.
+func (d *drill) registerSchemas(ctx context.Context, s session) error {
+	for pace.Sleep(ctx, upTo(s.rnd, 4*time.Second)) == nil {
+		if err := d.schemas.register(ctx, d.registry(pick(s.rnd, s.home.HTTP)), s.rnd, s.era); err != nil {
+			return err
+		}
+		d.count("registrations")
+		if err := d.schemas.probe(ctx, d.registry(pick(s.rnd, slices.Concat(s.home.HTTP, s.other.HTTP))), s.rnd); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *drill) startLoad(ctx context.Context) (stop func()) {

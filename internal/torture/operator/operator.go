@@ -43,6 +43,7 @@ var steps = append([]action{
 	{"join-share-group", (*operator).joinShareGroup},
 	{"reset-share-group", (*operator).resetShareGroup},
 	{"delete-share-group", (*operator).deleteShareGroup},
+	{"register-schemas", (*operator).registerSchemas},
 }, merges...)
 
 var procedures = []action{
@@ -55,6 +56,7 @@ var procedures = []action{
 	{"revert-majority", (*operator).revertMajority},
 	{"lose-etcd", (*operator).loseEtcd},
 	{"back-up", (*operator).backUp},
+	{"restore-schemas", (*operator).restoreSchemas},
 	{"flood", (*operator).flood},
 }
 
@@ -70,6 +72,7 @@ type operator struct {
 	torture.Access
 	rnd         *rand.Rand
 	ledger      ledger
+	schemas     schemaLedger
 	limited     map[int32]bool // nodes with a low --max-replicas
 	missedAWeek map[int32]bool // nodes that were away while tombstones expired
 	factor      int            // the highest replication factor that was requested
@@ -152,6 +155,7 @@ func (o *operator) step(ctx context.Context, a action) error {
 
 // someSteps takes a few random steps, and gives each some time to have an effect.
 func (o *operator) someSteps(ctx context.Context) {
+	_ = o.step(ctx, action{"register-schemas", (*operator).registerSchemas}) // so that every disaster has some to lose
 	for _, a := range shuffled(o.rnd, slices.Clone(o.steps))[:2+o.rnd.IntN(5)] {
 		if o.step(ctx, a) == nil {
 			_ = pace.Sleep(ctx, time.Duration(o.rnd.IntN(10000))*time.Millisecond) // the next step fails with ctx

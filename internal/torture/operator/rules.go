@@ -62,6 +62,10 @@ const (
 	previewsHold rule = "preview-differs"
 	// A switch neither loses a group's committed offset, nor lets the group skip a record.
 	offsetsStay rule = "commit-lost"
+	// An acknowledged id or version of a schema stays, unless a restore, a recovery or a forced promotion gives it up.
+	schemasStay rule = "schema-lost"
+	// No id names two schemas, also after such a loss.
+	idsAreUnique rule = "schema-id-reused"
 )
 
 type violation struct {
@@ -102,6 +106,9 @@ func (o *operator) inspect(ctx context.Context) error {
 		}
 	}
 	if err := o.inspectShareGroup(ctx); err != nil {
+		return err
+	}
+	if err := o.verifySchemas(ctx, func(int) bool { return true }); err != nil {
 		return err
 	}
 	return o.inspectMirror(ctx)
