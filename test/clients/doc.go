@@ -16,6 +16,8 @@
 //	security_test.go      every client with every way to log in, and with a wrong secret
 //	secured_test.go       its cluster, users and ACLs; issuer_test.go: its token issuer
 //	tools_test.go         Kafka's command-line tools
+//	registry_test.go      clients of the schema registry read each other's records; schemas/, java/schemas: their programs
+//	schemas_test.go       Confluent's Python serializers and the command line, with many types of data
 //	share_test.go         share groups: franz-go's own tests, Java, Python, Kafka's tools and docs/queues.md
 //	queue_*_test.go       docs/queue-workers.md; jobs that crash their workers, and outages; jobworker/: their worker in Go
 //	streams_test.go       Kafka Streams with exactly_once_v2, also while nodes and instances are killed

@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
 # Prints a directory with the clients that Debian does not package, and fetches them on first use.
-#   modules.sh js       js/package.json, for NODE_PATH
-#   modules.sh python   python/requirements.txt, for PYTHONPATH
-#   modules.sh schemas  schemas/requirements.txt, for PYTHONPATH
+#   modules.sh js          js/package.json, for NODE_PATH
+#   modules.sh python      python/requirements.txt, for PYTHONPATH
+#   modules.sh schemas     schemas/requirements.txt, for PYTHONPATH
+#   modules.sh schemas-js  schemas/package.json, for NODE_PATH
 set -euo pipefail
 cd "$(dirname "$0")"
 case ${1:-} in
 js) list=js/package.json ;;
 python) list=python/requirements.txt ;;
 schemas) list=schemas/requirements.txt ;;
+schemas-js) list=schemas/package.json ;;
 *)
-	echo "usage: modules.sh js|python|schemas" >&2
+	echo "usage: modules.sh js|python|schemas|schemas-js" >&2
 	exit 2
 	;;
 esac
@@ -19,7 +21,7 @@ if [ ! -d "$dir" ]; then
 	mkdir -p "$(dirname "$dir")"
 	part=$(mktemp -d "$dir.XXXXXX")
 	trap 'rm -rf "$part"' EXIT
-	if [ "$1" = js ]; then
+	if [[ $list == */package.json ]]; then
 		cp "$list" "$part"
 		npm install --prefix "$part" --ignore-scripts --no-audit --no-fund --loglevel error >&2
 		mv "$part/node_modules" "$part/modules"

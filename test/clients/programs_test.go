@@ -26,6 +26,9 @@ var (
 	jsModules     = fetched("./modules.sh", "js")
 	pythonModules = fetched("./modules.sh", "python")
 	schemaModules = fetched("./modules.sh", "schemas") // with a current confluent-kafka
+
+	registryJars    = fetched("java/jars.sh", "registry")
+	schemaJSModules = fetched("./modules.sh", "schemas-js")
 )
 
 // The class paths of the Java programs. Each is compiled on first use.
@@ -34,6 +37,7 @@ var (
 	toolsPath   = compiled("tools", kafkaJars)
 	streamsPath = compiled("streams", kafkaJars)
 	flinkPath   = compiled("flink", flinkJars)
+	schemasPath = compiled("schemas", registryJars)
 )
 
 // smallJVM makes a JVM cheap to start. The tests run many, beside the nodes.

@@ -11,20 +11,26 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 )
 
-// TestSchemas exchanges records between Confluent's Python serializers and the command line.
+// TestSchemas exchanges records between Confluent's Python serializers and the command line, with the
+// built-in registry and with a mock of an external one.
 func TestSchemas(t *testing.T) {
 	modules := need(t, schemaModules)
-	c := startCluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	for _, topic := range []string{"avro", "protobuf", "json"} {
-		if err := c.create(ctx, topic, 1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", harness.Binary(t, "raftsman"), c.Kafka[0], testregistry.Start(t).URL)
-	cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
-	if said, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, said)
+	for name, registry := range map[string]func(*testing.T, *cluster) string{
+		"built-in": func(_ *testing.T, c *cluster) string { return registryURL(c.HTTP[1]) },
+		"mock":     func(t *testing.T, _ *cluster) string { return testregistry.Start(t).URL },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			for _, topic := range []string{"avro", "protobuf", "json"} {
+				check(t, c.create(ctx, topic, 1))
+			}
+			cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", harness.Binary(t, "raftsman"), c.Kafka[0], registry(t, c))
+			cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
+			if said, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%v\n%s", err, said)
+			}
+		})
 	}
 }

@@ -53,7 +53,7 @@ find ./cmd ./internal ./pkg -name '*_darwin.go' | while read -r file; do
 	GOOS=darwin "$staticcheck" -checks inherit,-U1000 "$file"
 done
 
-for module in test/*/go.mod; do
+for module in test/*/go.mod test/clients/schemas/go/go.mod; do
 	(cd "$(dirname "$module")" && CGO_ENABLED=1 lint ./...)
 done
 (cd test/bench && lint .) # it has a variant without cgo

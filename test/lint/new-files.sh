@@ -63,9 +63,9 @@ types_js() {
 }
 
 lint_java() {
-	local jars flink
-	jars=$(test/clients/java/jars.sh) && flink=$(test/clients/java/jars.sh flink) || return
-	javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
+	local jars flink registry
+	jars=$(test/clients/java/jars.sh) && flink=$(test/clients/java/jars.sh flink) && registry=$(test/clients/java/jars.sh registry) || return
+	javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*:$registry/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
 }
 
 failed=()

@@ -10,6 +10,7 @@
     <connect>4.3.1</connect>
     <flink>2.2.1</flink>
     <flink-kafka>5.0.0-2.2</flink-kafka>
+    <flink-registry>2.2.0</flink-registry>
     <debezium>3.7.1.Final</debezium>
     <avro>1.12.1</avro>
   </properties>
@@ -59,6 +60,12 @@
       <id>avro</id>
       <dependencies>
         <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>${avro}</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>registry</id>
+      <dependencies>
+        <dependency><groupId>org.apache.flink</groupId><artifactId>flink-sql-avro-confluent-registry</artifactId><version>${flink-registry}</version></dependency>
       </dependencies>
     </profile>
   </profiles>
