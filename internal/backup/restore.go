@@ -59,6 +59,9 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 		return done, err
 	}
 	r.warnNotAtomic(m.NotAtomic())
+	if len(schemasLast(m.Topics)[1]) > 0 && !slices.ContainsFunc(r.topics, func(t chosen) bool { return t.into == config.SchemasTopic }) {
+		opts.Note("the restore leaves out the schema registry: unless this cluster has the schemas, also restore the topic " + config.SchemasTopic)
+	}
 	groups := r.groups()
 	if err := r.checkGroups(ctx, groups); err != nil {
 		return done, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -135,6 +136,10 @@ func (r *restorer) open(ctx context.Context, t chosen, index int32) error {
 // restored and opened, or nil.
 func (r *restorer) restored(ctx context.Context, t chosen, part *Part, s httpapi.RefillState) error {
 	refused := fmt.Errorf("topic %s is not empty: its offsets go from %d to %d; delete it, or restore under another name", t.into, s.Start, s.Next)
+	if config.IsRegistry(t.into, t.Config) {
+		refused = fmt.Errorf("the cluster has other schemas than the backup: stop the applications that register them, delete the topic %s after setting %s=false, and restore again",
+			t.into, config.DeletionProtection)
+	}
 	if s.Next < part.End || s.Start < part.Start {
 		return refused
 	}

@@ -44,7 +44,7 @@ func (b *Broker) CreateInternalTopic(ctx context.Context, name string) error {
 	}
 	if name == config.SchemasTopic { // compaction removes a deleted schema's text within a day
 		partitions, settings["segment.bytes"], settings["max.compaction.lag.ms"] = 1, "16777216", "86400000"
-		config.KeepRegistry(settings)
+		config.KeepRegistry(settings)[config.DeletionProtection] = "true"
 	}
 	_, err := b.Store.CreateTopic(ctx, name, partitions, int16(rf), settings)
 	if errors.Is(err, cluster.ErrTopicExists) {

@@ -66,11 +66,14 @@ func TestSchemaCommands(t *testing.T) {
 
 	// A move keeps ids, references, deletions and settings.
 	to := " --http " + startOne(t).HTTPAddr()
+	expectLine(t, 0, "", "schema config orders-value --compatibility forward")
 	expectLine(t, 0, "", "schema import "+places["{registry}"]+to, "versions imported: 4, already here: 0")
 	expectLine(t, 0, "", "schema import "+places["{registry}"]+to, "versions imported: 0, already here: 4")
 	for _, line := range []string{"schema list --deleted", "schema list orders-value --deleted -o json", "schema config orders-value"} {
 		expectLine(t, 0, "", line+to, expectLine(t, 0, "", line))
 	}
+	expectLine(t, 0, "", "schema config orders-value --compatibility full"+to)
+	expectLine(t, 0, "", "schema import "+places["{registry}"]+to, "keep the compatibility FULL")
 	expectLine(t, 0, `"int"`, "schema register k -"+to)
 	expectLine(t, 0, `"long"`, "schema register k -")
 	expectLine(t, 3, "", "schema import "+places["{registry}"]+to, `not imported: version 1 of subject "k"`)
@@ -93,6 +96,12 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	lost := expectLine(t, 0, orderSchema(optionalNote), "schema register orders-value -")
 
 	restored := " -b " + startOne(t).KafkaAddr()
+	expectLine(t, 0, "", "backup restore "+dir+" orders --rename orders=some"+restored, "leaves out the schema registry")
+	expectLine(t, 0, `"int"`, "schema register early -"+restored)
+	expectLine(t, 1, "", "backup restore "+dir+restored, "stop the applications")
+	expectLine(t, 3, "", "topic delete _raftsman_schemas"+restored, "deletion.protection.enable")
+	expectLine(t, 0, "", "topic config set _raftsman_schemas deletion.protection.enable=false"+restored)
+	expectLine(t, 0, "", "topic delete _raftsman_schemas"+restored)
 	expectLine(t, 0, "", "backup restore "+dir+" --config cleanup.policy=delete"+restored)
 	expectLine(t, 0, "", "consume orders --decode"+restored, `{"id":1}`)
 	if other := expectLine(t, 0, orderSchema(strings.Replace(optionalNote, "note", "other", 1)), "schema register orders-value -"+restored, "version 2"); other == lost {
@@ -110,14 +119,18 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 		return nil
 	})
 	expectLine(t, 0, orderSchema(optionalNote), "schema register orders-value -"+standby, lost)
+	for i := range 3 { // a standby waits for an id that is on its way
+		words := strings.Fields(expectLine(t, 0, orderSchema(strings.Replace(optionalNote, "note", fmt.Sprint("n", i), 1)), "schema register new -"))
+		expectLine(t, 0, "", "schema show --id "+words[len(words)-1]+standby)
+	}
 	expectLine(t, 3, `"int"`, "schema register k -"+standby, "read-only")
 	expectLine(t, 0, "", "mirror promote east --force --timeout 3m"+standby)
 	expectLine(t, 0, `"int"`, "schema register k -"+standby)
 
 	// A local topic would keep a mirror from copying the source's.
 	empty := " -b " + startOne(t).KafkaAddr()
-	expectLine(t, 0, "", "mirror create west --from "+startOne(t).KafkaAddr()+empty)
-	expectLine(t, 3, `"int"`, "schema register k -"+empty, "--exclude _raftsman_schemas")
+	expectLine(t, 0, "", "mirror create west --exclude scratch --from "+startOne(t).KafkaAddr()+empty)
+	expectLine(t, 3, `"int"`, "schema register k -"+empty, "--exclude 'scratch,_raftsman_schemas'")
 	expectLine(t, 0, "", "mirror set west --exclude _raftsman_schemas"+empty)
 	expectLine(t, 0, `"int"`, "schema register k -"+empty)
 }

@@ -21,6 +21,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	registry.Add("k", "AVRO", `["null","string"]`)
 	registry.Add("v", "AVRO", `{"type":"record","name":"R","fields":[{"name":"id","type":"long"}]}`)
 	registry.Add("v", "PROTOBUF", `syntax = "proto3"; message A {} message B { int32 n = 1; }`)
+	expectLine(t, 2, "", "consume t --decode -b "+n.KafkaAddr(), "--schema-registry URL")
 	expectLine(t, 2, "", "consume t --decode --schema-registry-user ann -b "+n.KafkaAddr(), "needs the registry's URL")
 	expectLine(t, 0, "", "profile create local --use -b "+n.KafkaAddr()+" --schema-registry "+strings.Replace(registry.URL, "//", "//ann:hunter2@", 1))
 	expectLine(t, 0, "", "profile describe local", registry.URL)

@@ -139,7 +139,7 @@ func testBadInput(a *api) {
 	a.want(42208, "POST /subjects/:.dev:bad/versions", order(""), "contexts")
 	a.want(42202, "GET /subjects/orders-value/versions/0", "", "from 1")
 	a.want(40401, "GET /subjects/bad/versions", "", "")
-	a.register("unused-features", submission(`"int"`, `,"id":-1,"version":null,"metadata":{"tags":null},"ruleSet":null`))
+	a.register("unused-features", submission(`"int"`, `,"id":-1,"version":null,"metadata":{"tags":null,"properties":{"confluent:version":"1"}},"ruleSet":null`))
 }
 
 func testSettings(a *api) {

@@ -16,7 +16,7 @@ import (
 const headerForwarded = "Raftsman-Forwarded"
 
 // maxResponse is above what a route returns.
-const maxResponse = 256 << 20
+const maxResponse = 8 * maxListed
 
 func (c *call) forwarded() bool { return c.r.Header.Get(headerForwarded) != "" }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // maxListed bounds the text in one list of schemas.
-const maxListed = 32 << 20
+const maxListed = 8 << 20
 
 // formatted applies the parameter format: "serialized" is a Protobuf descriptor, and "omit" no text at all.
 func (c *call) formatted(ctx context.Context, s catalog.Schema) (catalog.Schema, error) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strings"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
@@ -21,6 +22,8 @@ const (
 	contentType = "application/vnd.schemaregistry.v1+json"
 	// maxBody leaves room for the escapes in a schema of catalog.MaxText.
 	maxBody = 4 << 20
+	// A response above largeResponse stays in memory until its client has read it, so it waits only for sendWait.
+	largeResponse, sendWait = 64 << 10, 10 * time.Millisecond
 )
 
 type response struct {
@@ -119,6 +122,14 @@ func (s *Service) handler(route route) http.HandlerFunc {
 		defer cancel()
 		c := &call{service: s, route: route, r: r, query: r.URL.Query(), caller: auth.CallerOf(ctx)}
 		resp, err := s.serve(ctx, c)
+		if err == nil && len(resp.body) > largeResponse {
+			ctx, cancel := context.WithTimeout(ctx, sendWait)
+			defer cancel()
+			var release func()
+			if release, err = s.sending.take(ctx, c.caller.Principal, int64(len(resp.body))); err == nil {
+				defer release()
+			}
+		}
 		if err != nil {
 			resp = refusal(err)
 		}
@@ -129,19 +140,27 @@ func (s *Service) handler(route route) http.HandlerFunc {
 	}
 }
 
-func (s *Service) serve(ctx context.Context, c *call) (none response, err error) {
+func (s *Service) serve(ctx context.Context, c *call) (none response, _ error) {
 	if err := c.authorize(); err != nil {
 		return none, err
+	}
+	if c.route.large {
+		release, err := s.listing.take(ctx, c.caller.Principal, 1)
+		if err != nil {
+			return none, err
+		}
+		defer release()
 	}
 	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
 		size := c.r.ContentLength
 		if size < 0 || size > maxBody {
 			size = maxBody
 		}
-		if err := s.bodies.Acquire(ctx, size); err != nil {
-			return none, errors.New("the node is busy with other schemas")
+		release, err := s.bodies.take(ctx, c.caller.Principal, size)
+		if err != nil {
+			return none, err
 		}
-		defer s.bodies.Release(size)
+		defer release()
 		if c.body, err = io.ReadAll(io.LimitReader(c.r.Body, maxBody+1)); err != nil {
 			return none, catalog.Errorf(catalog.BadRequest, "the request cannot be read: %v", err)
 		}
@@ -161,13 +180,12 @@ func (c *call) run(ctx context.Context, all *catalog.Catalog) (result any, recor
 			err = fmt.Errorf("node %d has a bug, which its log shows", c.service.opts.Broker.Self)
 		}
 	}()
-	if c.r.Method == http.MethodPost || c.route.parses || c.query.Get("format") == "serialized" {
-		if err := c.service.parsing.Acquire(ctx, 1); err != nil {
-			return nil, nil, errors.New("the node is busy with other schemas")
-		}
-		defer c.service.parsing.Release(1)
-	}
-	c.view, c.change = all.For(c.sees), nil
+	c.view, c.change = all.For(c.sees, c.admit), nil
 	result, err = c.route.handle(c, ctx)
 	return result, c.change, err
+}
+
+// admit waits until the call may parse or compare schemas.
+func (c *call) admit(ctx context.Context) (release func(), _ error) {
+	return c.service.working.take(ctx, c.caller.Principal, 1)
 }

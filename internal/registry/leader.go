@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"sync/atomic"
 
@@ -128,7 +127,7 @@ func (l *leader) decide(ctx context.Context, c *call, p *partition.Partition) (d
 	d.offset = l.next.Load()
 	d.result, d.records, d.err = c.run(ctx, l.catalog)
 	lagging := errors.Is(readOnly, partition.ErrMirrored) && (!copied.Synced || d.offset < copied.SourceEnd)
-	if refused, ok := errors.AsType[*catalog.Error](d.err); ok && refused.Status() == http.StatusNotFound && lagging {
+	if isNotFound(d.err) && lagging {
 		d.err = errors.New("the mirror has not copied all schemas yet")
 	} else if d.err == nil && len(d.records) > 0 && readOnly != nil {
 		d.err = errReadOnly(readOnly)

@@ -117,6 +117,7 @@ func isUnset(text json.RawMessage) bool {
 func isEmpty(value any) bool {
 	switch value := value.(type) {
 	case map[string]any:
+		delete(value, "confluent:version") // a property that repeats the version's number
 		return !slices.ContainsFunc(slices.Collect(maps.Values(value)), func(v any) bool { return !isEmpty(v) })
 	case []any:
 		return len(value) == 0

@@ -21,12 +21,12 @@ type route struct {
 	// handle may run more than once for a request. It puts the records of a change into call.change.
 	handle    func(*call, context.Context) (any, error)
 	immutable bool // a result is valid even if another node leads by now
-	parses    bool // it takes much CPU, as every POST does
+	large     bool // a response may have many megabytes
 }
 
 // The last two routes are not Confluent's.
 var routes = []route{
-	{pattern: "GET /schemas", handle: (*call).listSchemas},
+	{pattern: "GET /schemas", handle: (*call).listSchemas, large: true},
 	{pattern: "GET /schemas/ids/{id}", handle: (*call).getSchema, immutable: true},
 	{pattern: "GET /schemas/ids/{id}/schema", handle: (*call).getSchemaText, immutable: true},
 	{pattern: "GET /schemas/ids/{id}/subjects", handle: (*call).listSubjectsOfID},
@@ -59,7 +59,7 @@ var routes = []route{
 	{pattern: "PUT /mode/{subject}", handle: (*call).putSetting, need: auth.AlterConfigs},
 	{pattern: "DELETE /mode/{subject}", handle: (*call).deleteSetting, need: auth.AlterConfigs},
 
-	{pattern: "GET /subjects/{subject}/versions/{version}/changes", handle: (*call).getChanges, need: auth.Describe, parses: true},
+	{pattern: "GET /subjects/{subject}/versions/{version}/changes", handle: (*call).getChanges, need: auth.Describe, large: true},
 	{pattern: "POST /import", handle: (*call).importVersion, need: auth.Alter},
 }
 

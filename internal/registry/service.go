@@ -23,9 +23,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
@@ -45,8 +45,8 @@ const (
 	requestTimeout = 20 * time.Second
 	leaderWait     = 4 * time.Second // before a request without a leader fails
 	retryPause     = 50 * time.Millisecond
-	// parsers is how many requests may parse schemas at once, so that they cannot take a node's cores.
-	parsers = 2
+	// copyWait is how long a standby waits for an id, whose records may have been copied first.
+	copyWait = 3 * time.Second
 )
 
 // errNoLeader means that nothing was changed, and that another attempt may succeed.
@@ -68,8 +68,11 @@ type Service struct {
 	opts    Options
 	mux     *http.ServeMux
 	peers   *adminclient.Client
-	bodies  *semaphore.Weighted // bytes of the requests in memory
-	parsing *semaphore.Weighted
+	bodies  *limit        // bytes of requests
+	sending *limit        // bytes of large responses
+	working *limit        // schemas that are being parsed or compared
+	listing *limit        // requests of large routes
+	console chan struct{} // held while the console compiles a schema
 	leaders coordinator.Set[*leader]
 }
 
@@ -80,7 +83,10 @@ func New(opts Options) *Service {
 	}
 	transport := dial.HTTP(opts.Dial)
 	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 16, 30*time.Second
-	s := &Service{opts: opts, peers: adminclient.New(transport), bodies: semaphore.NewWeighted(8 * maxBody), parsing: semaphore.NewWeighted(parsers)}
+	s := &Service{
+		opts: opts, peers: adminclient.New(transport), console: make(chan struct{}, 1),
+		bodies: newLimit(maxBody, 8*maxBody), sending: newLimit(2*maxListed, 8*maxListed), working: newLimit(1, 2), listing: newLimit(1, 2),
+	}
 	s.mux = s.routes()
 	return s
 }
@@ -109,15 +115,17 @@ func (s *Service) Reader(caller auth.Caller) *schema.Registry {
 	if v.Level.Level < featurelevel.Registry || !config.IsRegistry(config.SchemasTopic, v.Topics.Get(config.SchemasTopic).Config) {
 		return nil
 	}
-	return schema.BuiltIn(s.as(caller))
+	return schema.BuiltIn(s.as(caller), s.console)
 }
 
 // dispatch gets a call answered, and waits a moment for a leader.
 func (s *Service) dispatch(ctx context.Context, c *call) (response, error) {
-	for until := time.Now().Add(leaderWait); ; {
+	for began := time.Now(); ; {
 		changed := s.opts.Broker.Changes.Wait()
 		resp, err := s.attempt(ctx, c)
-		if !errors.Is(err, errNoLeader) || c.forwarded() || time.Now().After(until) {
+		awaitsLeader := errors.Is(err, errNoLeader) && !c.forwarded() && time.Since(began) < leaderWait
+		awaitsCopy := c.route.immutable && isNotFound(err) && time.Since(began) < copyWait && s.opts.Broker.MirrorHold(config.SchemasTopic).Mirror != ""
+		if !awaitsLeader && !awaitsCopy {
 			return resp, err
 		}
 		select {
@@ -129,13 +137,18 @@ func (s *Service) dispatch(ctx context.Context, c *call) (response, error) {
 	}
 }
 
+func isNotFound(err error) bool {
+	refused, ok := errors.AsType[*catalog.Error](err)
+	return ok && refused.Status() == http.StatusNotFound
+}
+
 func (s *Service) attempt(ctx context.Context, c *call) (none response, _ error) {
 	b := s.opts.Broker
 	v := b.Store.View()
 	t, exists := v.Topics.Lookup(config.SchemasTopic)
 	switch {
 	case v.Level.Level < featurelevel.Registry:
-		return none, catalog.Errorf(catalog.Unavailable, "the schema registry needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Registry)
+		return none, catalog.Errorf(catalog.NeedsLevel, "the schema registry needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Registry)
 	case !exists:
 		return s.withoutTopic(ctx, c)
 	case !config.IsRegistry(config.SchemasTopic, t.Config):
@@ -168,8 +181,8 @@ func (s *Service) withoutTopic(ctx context.Context, c *call) (none response, _ e
 		return encode(result), err
 	}
 	if mirror := b.MirrorHold(config.SchemasTopic).Mirror; mirror != "" {
-		return none, catalog.Errorf(catalog.NotPermitted, "mirror %s would copy the source's schemas: register them there, or run raftsman mirror set %[1]s --exclude %s",
-			mirror, config.SchemasTopic)
+		return none, catalog.Errorf(catalog.NotPermitted, "mirror %s would copy the source's schemas: register them there, or run raftsman mirror set %[1]s --exclude '%s'",
+			mirror, strings.Join(append(slices.Clip(b.Store.View().Mirrors[mirror].Exclude), config.SchemasTopic), ","))
 	}
 	if err := b.CreateInternalTopic(ctx, config.SchemasTopic); err != nil {
 		return none, err

@@ -102,6 +102,8 @@ func TestClientsCannotChangeTheTopic(t *testing.T) {
 	grown, _ := adm.CreatePartitions(ctx, 1, topic)
 	trimmed, _ := kadm.NewClient(c.Client()).DeleteRecords(ctx, kadm.Offsets{topic: {0: {Topic: topic, At: 1}}})
 	expect.That(grown.Error(), trimmed.Error(), describe(t, adm).IsInternal).Is(t, kerr.InvalidTopicException, kerr.InvalidTopicException, false)
+	expect.That(adm.DeleteTopic(ctx, topic)).Is(t, expect.Any, expect.Error)
+	expect.NoError(t, alter(config.DeletionProtection, "false"))
 	expect.That(adm.DeleteTopic(ctx, topic)).Is(t, expect.Any, nil)
 	a.want(200, "GET /subjects", "", "[]")
 }

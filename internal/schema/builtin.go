@@ -14,8 +14,9 @@ const RegistryPath = "/registry"
 type Get func(ctx context.Context, path string) (status int, body []byte, err error)
 
 // BuiltIn returns a Registry that reads a cluster's own registry, whose explanations of a failure it passes on.
-func BuiltIn(get Get) *Registry {
-	return newRegistry(&client{http: new(http.Client), builtIn: func(ctx context.Context, path string) (int, []byte, error) {
+// Those that share busy, which has a capacity of one, fetch and compile one schema at a time.
+func BuiltIn(get Get, busy chan struct{}) *Registry {
+	r := newRegistry(&client{http: new(http.Client), builtIn: func(ctx context.Context, path string) (int, []byte, error) {
 		status, body, err := get(ctx, path)
 		var said struct{ Message string }
 		if (status == http.StatusUnauthorized || status >= http.StatusInternalServerError) && json.Unmarshal(body, &said) == nil && said.Message != "" {
@@ -23,6 +24,8 @@ func BuiltIn(get Get) *Registry {
 		}
 		return status, body, err
 	}})
+	r.fetching = busy
+	return r
 }
 
 // Get sends a request without the cache.

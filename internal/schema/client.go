@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -197,6 +198,8 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 		cause = "it refused the login; check --schema-registry-user and --schema-registry-password-file"
 	case status == http.StatusForbidden:
 		return source{}, errors.New("the registry does not allow this user to read it")
+	case status == http.StatusNotFound && c.builtIn != nil && strings.HasPrefix(path, "/schemas/"):
+		return source{}, fmt.Errorf("%w, or you may not describe its subject", ErrNotFound)
 	case status == http.StatusNotFound && answer.ErrorCode != 0:
 		return source{}, ErrNotFound
 	case status == http.StatusInternalServerError:

@@ -132,7 +132,7 @@ func TestConflictsAreBoundedAndRepeatable(t *testing.T) {
 func TestText(t *testing.T) {
 	for _, c := range []struct{ format, text, want string }{
 		{JSON, "\ufeff{ }\r\n", "{ }\r\n"},
-		{Protobuf, "\ufeffmessage M {} // why\r\n", "message M {} // why\r\n"},
+		{Protobuf, "\ufeff// why\nmessage/**/M {} // why\r\n", "message M {}\n"},
 		{Avro, "/* a\nb */{\"type\":\"int\",\"doc\":\"//\"} // c", "    \n    {\"type\":\"int\",\"doc\":\"//\"}     "},
 	} {
 		if d := parsed(t, c.format, c.text); d.Text() != c.want || (d.Serialized() != "") != (c.format == Protobuf) {

@@ -47,6 +47,12 @@ func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message st
 		return nil, fmt.Errorf("%s has the format %s: a message name is only for Protobuf", name, s.format)
 	}
 	if c, ok := s.codec.(jsonCodec); ok {
+		select {
+		case r.fetching <- struct{}{}:
+			defer func() { <-r.fetching }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 		if _, err := c.schema(); err != nil {
 			return nil, fmt.Errorf("%s: the schema cannot be used: %.500s", name, err.Error())
 		}

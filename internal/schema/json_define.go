@@ -65,12 +65,13 @@ func explainInvalid(err error) error {
 // jsonSources gives the compiler documents and patterns, after it has checked what they will cost.
 type jsonSources struct {
 	*budget
-	refs       referenceLoader
-	patterns   map[string]*pattern
-	targets    map[[2]string]bool // of $ref, by base and value
-	subschemas int
-	names      int // ids and anchors
-	anchors    int // the uses of $dynamicAnchor and $recursiveAnchor
+	refs        referenceLoader
+	patterns    map[string]*pattern
+	patternCost int
+	targets     map[[2]string]bool // of $ref, by base and value
+	subschemas  int
+	names       int // ids and anchors
+	anchors     int // the uses of $dynamicAnchor and $recursiveAnchor
 }
 
 // Load implements jsonschema.URLLoader. A reference is weighed each time, because it can have many locations.
@@ -87,6 +88,9 @@ func (s *jsonSources) pattern(text string) (_ jsonschema.Regexp, err error) {
 	if s.patterns[text] == nil {
 		if !s.spend(patternByteSteps * len(text)) {
 			return nil, s.err
+		}
+		if s.patternCost += patternCost(text, maxPatternCost-s.patternCost); s.patternCost > maxPatternCost {
+			return nil, errCostlyPatterns
 		}
 		if s.patterns[text], err = parsePattern(text); err != nil {
 			return nil, err

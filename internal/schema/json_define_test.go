@@ -169,12 +169,26 @@ func TestJSONLargeChanges(t *testing.T) {
 		{conditions("number"), conditions("integer"), ""},
 		{conditions("integer"), conditions("number"), "/properties/n: the reader does not allow"},
 		{`{"enum":[` + repeat(20_001, `"v%[1]d"`, ",") + `]}`, `{"enum":[` + repeat(20_000, `"v%[1]d"`, ",") + `]}`, ""},
-		{`{"pattern":"` + strings.Repeat("a{1000}", 1000) + `"}`, `{"const":"a"}`, "the reader cannot be compared with the writer: the schema is too complex"},
+		{`{"pattern":"` + strings.Repeat("a{1000}", 90) + `"}`, `{"const":"` + strings.Repeat("a", 90_000) + `"}`, "the reader cannot be compared with the writer: the schema is too complex"},
 		{`{"type":["object","null"]}`, choices, "the reader cannot be compared with the writer: the schema is too complex"},
 	} {
 		found := parsed(t, JSON, c.reader).Conflicts(t.Context(), parsed(t, JSON, c.writer))
 		if (len(found) == 0) != (c.want == "") || len(found) > 0 && !strings.HasPrefix(found[0].String(), c.want) {
 			t.Errorf("%.100s: got %q, want %q", c.reader, found, c.want)
+		}
+	}
+}
+
+func TestCostlyPatternsAreRefused(t *testing.T) {
+	for pattern, want := range map[string]bool{
+		`^[\p{L}\p{N} ]{1,255}$`: true, `(?i)^[a-zà-ÿ]+$`: true,
+		"(?:" + strings.Repeat("a", 3000) + "){1000}":   false,
+		"[" + strings.Repeat(`\PL\pL`, 1000) + "]":      false,
+		"(?i)" + strings.Repeat("[\u0100-\uffff]", 500): false,
+	} {
+		_, err := Parse(t.Context(), JSON, `{"pattern":`+string(appendString(nil, pattern))+`}`, nil)
+		if (err == nil) != want || !want && !strings.Contains(err.Error(), "too complex") {
+			t.Errorf("%.40s: %.300v", pattern, err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"errors"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -34,6 +35,38 @@ func (p backtrackingPattern) MatchString(s string) bool {
 
 // patternByteSteps is the price of parsing one byte of a pattern, where \pL expands to a thousand ranges.
 const patternByteSteps = 100
+
+// maxPatternCost bounds what compiling all patterns of a schema takes, in instructions of about 100 bytes.
+// The console compiles them on a node when it encodes a record.
+const maxPatternCost = 200_000
+
+var errCostlyPatterns = errors.New("the patterns are too complex: use fewer Unicode classes and long repetitions, and use maxLength to limit a length")
+
+// costlyParts finds Unicode classes, and the ends of ranges beyond ASCII, whose case Go's parser folds one by one.
+var costlyParts = regexp.MustCompile(`\\[pP]|-(?:\\[ux]|[^\x00-\x7f])`)
+
+// patternCost stops early at more than limit.
+func patternCost(text string, limit int) int {
+	cost := len(text) + 1000*len(costlyParts.FindAllStringIndex(text, limit/1000+1))
+	if cost > limit {
+		return cost
+	}
+	if tree, err := syntax.Parse(text, syntax.Perl); err == nil { // the other engine expands nothing
+		cost += instructions(tree)
+	}
+	return cost
+}
+
+func instructions(tree *syntax.Regexp) int {
+	size := 1
+	if tree.Op == syntax.OpLiteral {
+		size = len(tree.Rune)
+	}
+	for _, sub := range tree.Sub {
+		size += instructions(sub)
+	}
+	return size * max(1, tree.Min, tree.Max)
+}
 
 // pattern is a regular expression in a Definition. It is compiled only when a check needs it and can afford it.
 type pattern struct {

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,6 +39,25 @@ func blankComments(text string) string {
 			return ' '
 		}, s)
 	})
+}
+
+// withoutComments removes the comments of a valid .proto file, and the lines that had nothing else. Subjects
+// with one normal form share a text, so it must not tell the readers of one what the author of another wrote.
+func withoutComments(text string) string {
+	const mark = "\x00"
+	marked := lexemes.ReplaceAllStringFunc(text, func(s string) string {
+		if s[0] == '/' {
+			return mark
+		}
+		return s
+	})
+	lines := strings.Split(marked, "\n")
+	for i, line := range slices.Backward(lines) {
+		if strings.Contains(line, mark) {
+			lines[i] = cmp.Or(strings.TrimRight(strings.ReplaceAll(line, mark, " "), " \t\r"), mark)
+		}
+	}
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == mark }), "\n")
 }
 
 // readJSON parses the text of a schema. Its result is shallow enough for recursion, and its numbers are

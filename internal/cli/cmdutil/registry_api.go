@@ -3,7 +3,6 @@ package cmdutil
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -52,9 +51,9 @@ func (a *RegistryAPI) send(ctx context.Context, method, path string, body []byte
 		resp, err := respond(ctx, adminclient.Request{Method: method, Addr: addr, Path: schema.RegistryPath + path, Body: body}, limit)
 		switch {
 		case err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", addr, err))
+			failed = fmt.Errorf("%s: %w", addr, err)
 		case resp.Code != http.StatusOK && !json.Valid(resp.Body):
-			failed = errors.Join(failed, fmt.Errorf("%s responded with %s: it may be starting, or be too old to have a schema registry", addr, resp.Status))
+			failed = fmt.Errorf("%s responded with %s: it may be starting, or be too old to have a schema registry", addr, resp.Status)
 		case resp.Code != http.StatusServiceUnavailable || method == http.MethodDelete:
 			return resp.Code, resp.Body, nil
 		default:

@@ -2,12 +2,16 @@ package cmdutil
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/registry/catalog"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -60,11 +64,25 @@ func Registry(cmd *cobra.Command, flags schema.Config) (*schema.Registry, error)
 		return nil, err
 	}
 	if c == (schema.Config{}) {
-		return schema.BuiltIn(NewRegistryAPI(cmd).Get), nil
+		return builtInRegistry(cmd)
 	}
 	registry, err := schema.New(c)
 	if err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	return registry, nil
+}
+
+// builtInRegistry fails if the cluster has no schemas, so that a script which has lost its registry's URL stops.
+func builtInRegistry(cmd *cobra.Command) (*schema.Registry, error) {
+	api, subjects := NewRegistryAPI(cmd), []string{}
+	err := api.Call(cmd.Context(), http.MethodGet, "/subjects?deleted=true&limit=1", nil, &subjects)
+	if refusal, ok := errors.AsType[*catalog.Error](err); ok && refusal.Code == catalog.Unavailable {
+		return nil, err
+	}
+	if len(subjects) == 0 {
+		return nil, exitcode.Invalid(fmt.Errorf("schemas need a registry: give --schema-registry URL, RAFTSMAN_SCHEMA_REGISTRY, or schema-registry in the profile; "+
+			"the cluster's own cannot be used: %w", cmp.Or(err, errors.New("it has no subject that you may describe"))))
+	}
+	return schema.BuiltIn(api.Get, make(chan struct{}, 1)), nil
 }

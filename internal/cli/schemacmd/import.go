@@ -14,8 +14,10 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // subjectsPerPage is below the most that Confluent's registry lists at once.
@@ -35,8 +37,8 @@ func newImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import URL", Short: "Copy another registry, with the same ids and versions", Args: cmdutil.ExactArgs("URL"),
 		Long: `Copies all versions of a registry with Confluent's API, soft-deleted ones included, and the
-compatibility levels of the registry and its subjects. It only reads the source. Run it again to copy
-what was added since.
+compatibility levels of the registry and its subjects. It keeps a level that is set here, and only reads
+the source. Run it again to copy the versions that this registry lacks.
 
 It lists what it could not copy, such as contexts and schemas with rules, and then exits with 3.`,
 		Example: `  raftsman schema import http://127.0.0.1:8085
@@ -57,7 +59,7 @@ It lists what it could not copy, such as contexts and schemas with rules, and th
 		r := im.report
 		text := fmt.Sprintf("subjects: %d; versions imported: %d, already here: %d", r.Subjects, r.Imported, r.Unchanged)
 		if r.Compatibility != "" {
-			text += "; the registry's compatibility is " + r.Compatibility
+			text += "; the registry's compatibility is now " + r.Compatibility
 		}
 		if len(r.Refused) > 0 {
 			return exitcode.With(exitcode.Refused, s.print(r, text+"\nnot imported:\n  "+strings.Join(r.Refused, "\n  ")))
@@ -166,7 +168,11 @@ func (im *importer) copyVersion(name catalog.SubjectVersion) error {
 	}
 	v.SubjectVersion, v.Deleted = name, !slices.Contains(live, name.Version)
 	for _, ref := range v.References {
-		if err := im.copyVersion(catalog.SubjectVersion{Subject: ref.Subject, Version: ref.Version}); err != nil {
+		if ref.Version < 1 { // the latest
+			if err := im.copySubject(ref.Subject); err != nil {
+				return err
+			}
+		} else if err := im.copyVersion(catalog.SubjectVersion{Subject: ref.Subject, Version: ref.Version}); err != nil {
 			return err
 		}
 	}
@@ -196,17 +202,34 @@ func (im *importer) copyConfig(subject string) error {
 	} else if err != nil {
 		return im.note(what, err)
 	}
-	if level, _ := all["compatibilityLevel"].(string); level != "" {
-		if err := im.call(http.MethodPut, path, map[string]string{"compatibility": level}, new(any)); err != nil {
-			return im.note(what, err)
-		}
-		if subject == "" {
-			im.report.Compatibility = level
-		}
+	level, _ := all["compatibilityLevel"].(string)
+	if err := im.copyLevel(subject, what, level); err != nil {
+		return im.note(what, err)
 	}
-	if len(all) < 2 && all["compatibilityLevel"] != nil {
+	delete(all, "compatibilityLevel")
+	delete(all, "compatibility")
+	if len(all) == 0 {
 		return nil
 	}
-	all["normalize"] = true // with which a request needs no level
+	all["normalize"] = true // with which a request needs no level; the registry names what it does not support
 	return im.note(what, im.call(http.MethodPut, path, all, new(any)))
+}
+
+// copyLevel keeps a level that was set here. For the registry that is any but the default.
+func (im *importer) copyLevel(subject, what, level string) error {
+	var here settings
+	path := settingPath(catalog.Config, subject)
+	if err := im.call(http.MethodGet, path, nil, &here); err != nil && codeOf(err) != catalog.NoConfig {
+		return err
+	}
+	switch {
+	case level == "" || level == here.Compatibility:
+		return nil
+	case here.Compatibility != "" && (subject != "" || here.Compatibility != catalog.Config.Values()[0]):
+		output.Warnf(im.cmd.ErrOrStderr(), "%s keep the compatibility %s, although the source has %s", what, here.Compatibility, textio.Printable(level))
+		return nil
+	case subject == "":
+		im.report.Compatibility = level
+	}
+	return im.call(http.MethodPut, path, map[string]string{"compatibility": level}, new(any))
 }

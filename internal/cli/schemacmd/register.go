@@ -137,7 +137,8 @@ func newCheck() *cobra.Command {
 	var file fileFlags
 	cmd := &cobra.Command{
 		Use: "check SUBJECT FILE", Short: "Check whether a schema is compatible with a subject", Args: subjectArgs("FILE"),
-		Long: `Makes the checks of raftsman schema register, and changes nothing. Any valid schema fits a new subject.
+		Long: `Checks whether a schema could be the subject's next version, and changes nothing. Any valid schema
+fits a new subject.
 
 Exit codes: 0 compatible; 1 no verdict, a retry may help; 2 the schema is invalid; 3 incompatible,
 or not permitted.`,

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,8 @@ import (
 
 func everything(string) bool { return true }
 
+func atOnce(context.Context) (func(), error) { return func() {}, nil }
+
 // fixture is a catalog with the log that has made it.
 type fixture struct {
 	View
@@ -21,7 +24,7 @@ type fixture struct {
 	log []Record
 }
 
-func newFixture(t *testing.T) *fixture { return &fixture{View: New().For(everything), t: t} }
+func newFixture(t *testing.T) *fixture { return &fixture{View: New().For(everything, atOnce), t: t} }
 
 // store applies a change, and returns the code of its error, or 0.
 func (f *fixture) store(records []Record, err error) int {
@@ -154,6 +157,43 @@ func TestFullCatalogTakesOnlyDeletions(t *testing.T) {
 	_, code := f.register("s", record("a="))
 	expect.That(code, f.store(f.Set(Config, "s", "NONE", false))).Is(t, NotPermitted, NotPermitted)
 	expect.That(f.delete("s", 0, false), f.delete("s", 0, true), len(f.c.sizes)).Is(t, 0, 0, 1)
+}
+
+func TestOneSubjectCannotFillTheCatalog(t *testing.T) {
+	f := newFixture(t)
+	for version := 1; version <= 16; version++ {
+		f.imported("s", version, version, fmt.Sprint(version, strings.Repeat(" ", MaxText-2)))
+	}
+	f.store(f.Set(Config, "s", "NONE", false))
+	_, full := f.register("s", record())
+	_, other := f.register("t", record())
+	expect.That(full, other).Is(t, NotPermitted, 0)
+}
+
+func TestCheckOfAnEarlierVersion(t *testing.T) {
+	f := newFixture(t)
+	f.register("s", record("a"))
+	f.register("s", record())
+	expect.That(f.Check(t.Context(), SubjectVersion{Subject: "s"}, record())).Is(t, "[]", nil)
+	conflicts, err := f.Check(t.Context(), SubjectVersion{Subject: "s"}, record("a"))
+	expect.That(len(conflicts), err).Is(t, 1, nil)
+}
+
+func TestSubjectsShareNoComments(t *testing.T) {
+	f, text := newFixture(t), "syntax = \"proto3\";\nmessage Key { string id = 1 [json_name = \"//\"]; }"
+	first, _ := f.register("hr", Schema{Type: "PROTOBUF", Text: "// secret\n" + text + " /* also\nsecret */"})
+	second, _ := f.register("orders", Schema{Type: "PROTOBUF", Text: " " + text})
+	expect.That(second.ID, second.Text).Is(t, first.ID, text)
+}
+
+func TestNothingIsParsedInVain(t *testing.T) {
+	f := newFixture(t)
+	f.register("s", record())
+	refuse := func(context.Context) (func(), error) { return nil, errors.ErrUnsupported }
+	expect.That(f.c.For(everything, refuse).Register(t.Context(), "s", record())).Is(t, expect.Any, "[]", nil)
+	expect.That(f.c.For(everything, refuse).Import(t.Context(), Version{Schema: Schema{ID: 1, Text: `"int"`}})).Is(t, expect.Any, "[]", errors.ErrUnsupported)
+	_, err := f.c.For(func(string) bool { return false }, refuse).Lookup(t.Context(), "s", record("a"), false)
+	expect.That(f.store(nil, err)).Is(t, NoSubject)
 }
 
 // After any operations every version can be linked, and a compacted log gives the same catalog.

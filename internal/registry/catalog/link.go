@@ -62,7 +62,16 @@ func (v View) parse(ctx context.Context, d *draft) (err error) {
 
 // Parse links a schema with its references.
 func (v View) Parse(ctx context.Context, s Schema) (*schema.Definition, error) {
-	imports, err := v.c.imports(s)
+	release, err := v.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return v.c.link(ctx, s)
+}
+
+func (c *Catalog) link(ctx context.Context, s Schema) (*schema.Definition, error) {
+	imports, err := c.imports(s)
 	if err != nil {
 		return nil, err
 	}

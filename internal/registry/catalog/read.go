@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 )
@@ -12,12 +13,16 @@ const Latest = -1
 // A View is a catalog for one caller. Its results and errors name no subject that the caller may not see,
 // except one that the caller has named.
 type View struct {
-	c    *Catalog
-	sees func(subject string) bool
+	c     *Catalog
+	sees  func(subject string) bool
+	admit Admit
 }
 
+// Admit waits until a caller may parse or compare schemas, which can take seconds and much memory.
+type Admit func(context.Context) (release func(), _ error)
+
 // For returns the view of a caller. sees must not block.
-func (c *Catalog) For(sees func(subject string) bool) View { return View{c, sees} }
+func (c *Catalog) For(sees func(subject string) bool, admit Admit) View { return View{c, sees, admit} }
 
 // Subjects returns the sorted names that have a version for which wanted reports true.
 func (v View) Subjects(prefix string, wanted func(deleted bool) bool) []string {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -12,7 +13,11 @@ import (
 	"github.com/google/uuid"
 )
 
-const maxSubject = 1000
+const (
+	maxSubject = 1000 // bytes in a name
+	// maxSubjectBytes keeps the writer of one topic from filling the catalog.
+	maxSubjectBytes = MaxBytes / 8
+)
 
 // CheckSubject refuses a name that no subject can have.
 func CheckSubject(name string) error {
@@ -27,9 +32,9 @@ func CheckSubject(name string) error {
 
 // Lookup returns the version of a subject that has a schema.
 func (v View) Lookup(ctx context.Context, subject string, s Schema, deleted bool) (Version, error) {
-	versions, err := v.Versions(subject, deleted)
-	if err != nil {
-		return Version{}, err
+	versions, _ := v.Versions(subject, deleted) // none if it does not exist
+	if versions = slices.DeleteFunc(versions, func(old Version) bool { return !v.MayRead(old.SubjectVersion) }); len(versions) == 0 {
+		return Version{}, errNoSubject(subject)
 	}
 	d, err := v.draft(s, true)
 	if err != nil {
@@ -62,6 +67,14 @@ func (v View) Register(ctx context.Context, subject string, s Schema) (none Vers
 	if len(conflicts) > 0 {
 		level, _ := v.Setting(Config, subject)
 		return none, nil, Errorf(Incompatible, "the schema is incompatible with subject %q, whose compatibility is %s: %s", subject, level, strings.Join(conflicts, "; "))
+	}
+	all, _ := v.Versions(subject, true)
+	size := len(d.Text)
+	for _, old := range all {
+		size += len(old.Text) + 2*recordOverhead
+	}
+	if size > maxSubjectBytes {
+		return none, nil, Errorf(NotPermitted, "subject %q is full at %d MiB: delete unused versions permanently", subject, maxSubjectBytes>>20)
 	}
 	d.GUID = guidOf(d.Schema, false)
 	identified, isNew := v.c.identify(d.Schema)
@@ -103,10 +116,9 @@ func (v View) Import(ctx context.Context, in Version) (none Version, _ []Record,
 	if in.Schema = (Schema{ID: in.ID, GUID: guid.String(), Type: d.Type, Text: d.Text, References: d.References}); err != nil {
 		in.GUID = guidOf(in.Schema, true)
 	}
-	if v.parse(ctx, d) != nil {
+	if err := v.parse(ctx, d); errors.As(err, new(*Error)) {
 		d.hash = hashOf(d.Type+" text", []byte(in.Text), d.References, d.refIDs)
-	}
-	if err := ctx.Err(); err != nil {
+	} else if err != nil {
 		return none, nil, err
 	}
 	in.hash = d.hash
@@ -141,7 +153,8 @@ type Verdict struct {
 	Messages   []string `json:"messages"`
 }
 
-// Check returns why Register would find a schema incompatible. Unless version is 0, only that one is compared.
+// Check returns why a schema cannot follow a subject's versions, even if it is an earlier one of them.
+// Unless version is 0, only that one is compared.
 func (v View) Check(ctx context.Context, name SubjectVersion, s Schema) (conflicts []string, _ error) {
 	d, err := v.draft(s, false)
 	if err != nil {
@@ -155,7 +168,7 @@ func (v View) Check(ctx context.Context, name SubjectVersion, s Schema) (conflic
 		}
 		earlier = []Version{one}
 	}
-	if _, ok, err := v.match(ctx, d, earlier); ok || err != nil {
+	if _, ok, err := v.match(ctx, d, earlier[max(len(earlier)-1, 0):]); ok || err != nil {
 		return nil, err
 	}
 	return v.conflicts(ctx, name.Subject, d, earlier)
@@ -171,11 +184,16 @@ func (v View) conflicts(ctx context.Context, subject string, d *draft, earlier [
 	if !transitive {
 		earlier = earlier[max(len(earlier)-1, 0):]
 	}
+	release, err := v.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	for _, old := range slices.Backward(earlier) {
 		if old.Type != d.Type {
 			return []string{fmt.Sprintf("version %d has the type %s, not %s", old.Version, old.Type, d.Type)}, nil
 		}
-		previous, err := v.Parse(ctx, old.Schema)
+		previous, err := v.c.link(ctx, old.Schema)
 		if err != nil {
 			return []string{fmt.Sprintf("version %d cannot be compared, so delete it or set the compatibility to NONE: %v", old.Version, err)}, ctx.Err()
 		}

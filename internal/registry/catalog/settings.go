@@ -68,7 +68,7 @@ func (v View) Set(s Setting, subject, value string, force bool) ([]Record, error
 }
 
 func (v View) hasVersions(subject string) bool {
-	live := v.c.For(func(name string) bool { return subject == "" || name == subject }).Subjects(subject, func(deleted bool) bool { return !deleted })
+	live := v.c.For(func(name string) bool { return subject == "" || name == subject }, nil).Subjects(subject, func(deleted bool) bool { return !deleted })
 	return len(live) > 0
 }
 

@@ -66,7 +66,7 @@ func (o *operator) restoreSchemas(ctx context.Context) (err error) {
 	restore := func() error {
 		return o.run(ctx, "backup", "restore", dir, "--no-groups", "--replication-factor", "3")
 	}
-	if err := errors.Join(o.useRegistry(ctx, disasterEra, 0), o.run(ctx, "topic", "delete", config.SchemasTopic)); err != nil {
+	if err := errors.Join(o.useRegistry(ctx, disasterEra, 0), o.deleteSchemas(ctx)); err != nil {
 		return err
 	}
 	var restoring sync.WaitGroup
@@ -74,12 +74,16 @@ func (o *operator) restoreSchemas(ctx context.Context) (err error) {
 	restoring.Go(func() { refused = restore() })
 	_ = o.useRegistry(ctx, restoreEra, moment(o.rnd)) // the registry is unavailable during a restore
 	if restoring.Wait(); refused != nil {             // a client was first
-		err = errors.Join(o.run(ctx, "topic", "delete", config.SchemasTopic), restore())
+		err = errors.Join(o.deleteSchemas(ctx), restore())
 	}
 	if err != nil {
 		return err
 	}
 	return o.verifySchemas(ctx, func(era int) bool { return era == disasterEra || refused != nil })
+}
+
+func (o *operator) deleteSchemas(ctx context.Context) error {
+	return errors.Join(o.command(ctx, "topic config set %s %s=false", config.SchemasTopic, config.DeletionProtection), o.command(ctx, "topic delete %s", config.SchemasTopic))
 }
 
 func (o *operator) verifySchemas(ctx context.Context, lost func(era int) bool) error {

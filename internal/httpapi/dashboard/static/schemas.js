@@ -99,12 +99,12 @@ async function subjectCards(name, query) {
   /** @type {Record<string, string>} */
   const marks = { "+": "ins", "-": "del" };
   return [
-    facts([
+    h("section", { class: "card" }, facts([
       ["Type", shown.schemaType], ["Id", h("code", {}, String(shown.id))], ["Compatibility", config.compatibilityLevel],
       topic !== name && store.get(`topic/${topic}`) && ["Topic", link(href("topic", { name: topic }), topic)],
       shown.references && ["References", shown.references.map((r, i) => [i > 0 && ", ", subjectLink(r.subject, r.version)])],
       shown.deleted && ["State", badge("warn", "soft-deleted")],
-    ]),
+    ])),
     h("section", { class: "card" }, h("div", { class: "columns" }, field("Show", version), field("Mark the changes since", base)),
       h("pre", { class: "changes" }, lines.map((line) => h(marks[line[0]] ?? "span", {}, line)))),
   ];
