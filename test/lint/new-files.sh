@@ -63,9 +63,10 @@ types_js() {
 }
 
 lint_java() {
-	local jars flink registry
-	jars=$(test/clients/java/jars.sh) && flink=$(test/clients/java/jars.sh flink) && registry=$(test/clients/java/jars.sh registry) || return
-	javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*:$registry/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
+	local jars flink registry avro
+	jars=$(test/clients/java/jars.sh) && flink=$(test/clients/java/jars.sh flink) && registry=$(test/clients/java/jars.sh registry) &&
+		avro=$(test/clients/java/jars.sh avro) || return
+	javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*:$registry/*:$avro/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
 }
 
 failed=()

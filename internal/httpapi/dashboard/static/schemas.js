@@ -82,16 +82,16 @@ export function subject(main, query) {
  * @param {URLSearchParams} query
  */
 async function subjectCards(name, query) {
-  /** @type {Version[]} */
-  const versions = (await read("/schemas", { subjectPrefix: name, deleted: "true", format: "omit" })).filter((/** @type {Version} */ v) => v.subject === name);
-  const shown = query.has("version") ? versions.find((v) => String(v.version) === query.get("version")) : versions.findLast((v) => !v.deleted) ?? versions.at(-1);
+  /** @type {Version[]} the newest first */
+  const versions = (await read("/schemas", { subjectPrefix: name, deleted: "true", format: "omit" })).filter((/** @type {Version} */ v) => v.subject === name).reverse();
+  const shown = query.has("version") ? versions.find((v) => String(v.version) === query.get("version")) : versions.find((v) => !v.deleted) ?? versions[0];
   if (!shown) throw new Error("There is no such subject or version that you may see.");
-  const from = query.get("from") ?? String(versions.findLast((v) => v.version < shown.version && !v.deleted)?.version ?? 0), escaped = encodeURIComponent(name);
+  const from = query.get("from") ?? String(versions.find((v) => v.version < shown.version && !v.deleted)?.version ?? 0), escaped = encodeURIComponent(name);
   /** @type {[string[], {compatibilityLevel: string}]} */
   const [lines, config] = await Promise.all([
     read(`/subjects/${escaped}/versions/${shown.version}/changes`, { from, deleted: "true" }), read(`/config/${escaped}`, { defaultToGlobal: "true" }),
   ]);
-  const choices = versions.map((v) => [String(v.version), `version ${v.version}${v.deleted ? " (deleted)" : ""}`]).reverse();
+  const choices = versions.map((v) => [String(v.version), `version ${v.version}${v.deleted ? " (deleted)" : ""}`]);
   const version = select("version", choices, String(shown.version)), base = select("from", [["0", "nothing"], ...choices], from);
   version.onchange = () => go(href("subject", { name, version: version.value }));
   base.onchange = () => go(href("subject", { name, version: version.value, from: base.value }));
