@@ -24,7 +24,7 @@ var schemaCases = []commandCase{
 	{path: "schema register", json: "orders-value - -o json", input: orderSchema(optionalNote), fails: "orders-value missing.avsc"},
 	{path: "schema check", json: "orders-value - -o json", input: orderSchema(""), fails: "orders-value"},
 	{path: "schema list", json: "-o json", fails: "orders"},
-	{path: "schema show", json: "orders-value -o json", fails: "orders-value --version 9"},
+	{path: "schema describe", json: "orders-value -o json", fails: "orders-value --version 9"},
 	{path: "schema diff", json: "orders-value -o json", fails: "orders-value --to 1"},
 	{path: "schema config", json: "orders-value --compatibility full -o json", fails: "--compatibility sideways"},
 	{path: "schema import", json: "{registry} -o json", fails: "localhost"},
@@ -113,7 +113,7 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	expectLine(t, 0, "", "mirror create some --dry-run --topics orders --from "+primary.KafkaAddr()+standby, "leaves out the schema registry")
 	expectLine(t, 0, "", "mirror create east --config delete.retention.ms=1000 --from "+primary.KafkaAddr()+standby)
 	testwait.For(t, "the copy", func() error {
-		if out, errs, _ := typed(t.Context(), "schema show orders-value"+standby); !strings.Contains(out, "note") {
+		if out, errs, _ := typed(t.Context(), "schema describe orders-value"+standby); !strings.Contains(out, "note") {
 			return fmt.Errorf("%s%s", out, errs)
 		}
 		return nil
@@ -121,7 +121,7 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	expectLine(t, 0, orderSchema(optionalNote), "schema register orders-value -"+standby, lost)
 	for i := range 3 { // a standby waits for an id that is on its way
 		words := strings.Fields(expectLine(t, 0, orderSchema(strings.Replace(optionalNote, "note", fmt.Sprint("n", i), 1)), "schema register new -"))
-		expectLine(t, 0, "", "schema show --id "+words[len(words)-1]+standby)
+		expectLine(t, 0, "", "schema describe --id "+words[len(words)-1]+standby)
 	}
 	expectLine(t, 3, `"int"`, "schema register k -"+standby, "read-only")
 	expectLine(t, 0, "", "mirror promote east --force --timeout 3m"+standby)

@@ -47,15 +47,15 @@ func newList() *cobra.Command {
 	})
 }
 
-func newShow() *cobra.Command {
+func newDescribe() *cobra.Command {
 	var (
 		version string
 		id      int32
 	)
 	cmd := &cobra.Command{
-		Use: "show {SUBJECT | --id N}", Short: "Print a schema", Args: cobra.MatchAll(atMost(1), optionalSubject),
+		Use: "describe {SUBJECT | --id N}", Aliases: []string{"show"}, Short: "Print a schema", Args: cobra.MatchAll(atMost(1), optionalSubject),
 		Long:    "Prints the text of a schema, so that it can be saved as a file. With -o json it also prints the id\nand the references.",
-		Example: "  raftsman schema show orders-value\n  raftsman schema show orders-value --version 1 -o json",
+		Example: "  raftsman schema describe orders-value\n  raftsman schema describe orders-value --version 1 -o json",
 	}
 	cmd.Flags().StringVar(&version, "version", "latest", "version of the subject")
 	cmd.Flags().Int32Var(&id, "id", 0, "the id that records name, in place of a subject")
@@ -115,7 +115,7 @@ func newDiff() *cobra.Command {
 			}
 			at := slices.Index(numbers, later.Version)
 			if at < 1 {
-				return exitcode.With(exitcode.Refused, fmt.Errorf("%s is the first: raftsman schema show prints it", later.SubjectVersion))
+				return exitcode.With(exitcode.Refused, fmt.Errorf("%s is the first: raftsman schema describe prints it", later.SubjectVersion))
 			}
 			from = strconv.Itoa(numbers[at-1])
 		}

@@ -20,7 +20,7 @@ import (
 // New returns raftsman schema.
 func New() *cobra.Command {
 	return cmdutil.Group("schema", "Register, check and inspect Avro, Protobuf and JSON schemas",
-		newList(), newShow(), newRegister(), newCheck(), newDiff(), newDelete(), newConfig(), newImport())
+		newList(), newDescribe(), newRegister(), newCheck(), newDiff(), newDelete(), newConfig(), newImport())
 }
 
 // A session is one run of a command.
