@@ -57,7 +57,9 @@ func (d *devFlags) announce(out, notes io.Writer, c *localcluster.Cluster, dir s
 	if d.node.kafkaAdvertise != "" {
 		more += "; advertised " + a.BootstrapServers
 	}
-	fmt.Fprintln(notes, "schema registry:", a.SchemaRegistry) // scripts parse the line below
+	if output.ScreenOf(notes).Terminal { // scripts expect only the line below
+		fmt.Fprintln(notes, "schema registry:", a.SchemaRegistry)
+	}
 	fmt.Fprintf(out, "ready in %.1fs: kafka %s; http %s; etcd %s; data %s%s\n", took.Seconds(),
 		strings.Join(kafka, ","), strings.Join(http, ","), c.Etcd.Listen, dir, more)
 	return nil
