@@ -16,7 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
-// groupCommitTimeout is for the last commit and for leaving.
+// groupCommitTimeout limits one attempt to commit.
 const groupCommitTimeout = 5 * time.Second
 
 // runGroup reads as a member of a consumer group until it is interrupted or has
@@ -97,7 +97,9 @@ func groupStart(w clientutil.Where) kgo.Offset {
 
 // commitPrinted is not interrupted: what was printed should not come again.
 func commitPrinted(client *kgo.Client, records []*kgo.Record) error {
-	ctx, cancel := dial.WithTimeout(context.Background(), groupCommitTimeout)
-	defer cancel()
-	return client.CommitRecords(ctx, records...)
+	return clientutil.AwaitCoordinator(context.Background(), func() error {
+		ctx, cancel := dial.WithTimeout(context.Background(), groupCommitTimeout)
+		defer cancel()
+		return client.CommitRecords(ctx, records...)
+	})
 }

@@ -35,3 +35,27 @@ func TestGroupIsFoundAfterASlowElection(t *testing.T) {
 	g, err := knownGroup(t.Context(), kadm.NewClient(client), "g")
 	expect.That(g.State, err).Is(t, "Empty", nil)
 }
+
+func TestCommitOutlastsAFrozenCoordinator(t *testing.T) {
+	t.Parallel()
+	replaced := time.Now().Add(groupCommitTimeout + 500*time.Millisecond)
+	var committed atomic.Int64
+	addr := testkafka.Listen(t, func() testkafka.Handler {
+		return func(req kmsg.Request, resp kmsg.Response) bool {
+			if r, ok := resp.(*kmsg.OffsetCommitResponse); ok {
+				if time.Now().Before(replaced) {
+					<-t.Context().Done()
+					return false
+				}
+				committed.Store(req.(*kmsg.OffsetCommitRequest).Topics[0].Partitions[0].Offset)
+				r.Topics = []kmsg.OffsetCommitResponseTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, 1)}}
+			}
+			return true
+		}
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.RequestTimeoutOverhead(time.Second))
+	expect.NoError(t, err)
+	defer client.Close()
+	expect.NoError(t, commitPrinted(client, []*kgo.Record{{Topic: "t", Offset: 7}}))
+	expect.That(committed.Load()).Is(t, int64(8))
+}
