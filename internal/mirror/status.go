@@ -121,7 +121,7 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 		}
 		if t.Late > 0 {
 			r.Findings = append(r.Findings, finding(report.Warning, "late-records", topic,
-				"the source has %d offsets that were not copied before the promotion: stop its producers, and produce those records again here", t.Late))
+				"the source has records that were not copied before the promotion (offsets: %d): stop its producers, and produce those records again here", t.Late))
 		}
 		r.Topics = append(r.Topics, t)
 		add(&r.Summary, t.Summary)

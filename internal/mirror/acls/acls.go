@@ -68,19 +68,26 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 }
 
 // Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,
-// that the source has some. The mirror need not exist.
+// that the source has some that this cluster lacks. The mirror need not exist.
 func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string, m cluster.Mirror) ([]report.Finding, error) {
 	listed, err := list(ctx, client, m)
+	origin := cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
+	others := v.OtherACLs(origin)
+	if !m.ACLs {
+		listed = slices.DeleteFunc(listed, func(a auth.ACL) bool {
+			_, here := slices.BinarySearchFunc(others, a, auth.ACL.Compare)
+			return here
+		})
+	}
 	switch {
 	case !m.ACLs && len(listed) == 0:
 		return nil, err
 	case !m.ACLs:
-		return []report.Finding{warning("acls-not-copied", "", "the source's ACLs (%d) are not copied: add --acls, or create ACLs here", len(listed))}, nil
+		return []report.Finding{warning("acls-not-copied", "", "this cluster lacks %d of the source's ACLs: add --acls, or create them here", len(listed))}, nil
 	case err != nil:
 		return explain(err)
 	}
-	origin := cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
-	return newPlan(scopeOf(v, name, m, nil), listed, v.MirroredACLs(origin), v.OtherACLs(origin)).report(v), nil
+	return newPlan(scopeOf(v, name, m, nil), listed, v.MirroredACLs(origin), others).report(v), nil
 }
 
 // list returns all of the source's ACLs in order, or none.

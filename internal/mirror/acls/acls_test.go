@@ -86,6 +86,13 @@ func TestSync(t *testing.T) {
 	}
 	const lacks = "acls-not-enforced, user-missing alice"
 	check("acls-not-copied")
+	twin, other := newStore(t, source.Etcd, "twin"), own
+	other.Name = "b"
+	errs, rev := twin.CreateACLs(ctx, []auth.ACL{own, other})
+	must(t, append(errs, twin.AwaitRevision(ctx, rev))...)
+	if found, err := acls.Check(ctx, client, twin.View(), "m", m); err != nil || len(found) > 0 {
+		t.Fatalf("a cluster with the same ACLs: findings %v, %v", found, err)
+	}
 	sync(client, "m", "")
 	m.ACLs = true
 	check(lacks)

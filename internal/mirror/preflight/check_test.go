@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/mirror/report"
@@ -76,6 +77,13 @@ func addClients(response kmsg.Response) {
 		resp.Entries = make([]kmsg.DescribeClientQuotasResponseEntry, 1)
 	case *kmsg.DescribeDelegationTokenResponse:
 		resp.TokenDetails = make([]kmsg.DescribeDelegationTokenResponseTokenDetail, 1)
+	}
+}
+
+func TestEntityOf(t *testing.T) {
+	got := entityOf(kadm.ClientQuotaEntity{{Type: "client-id"}, {Type: "user", Name: new("alice")}})
+	if want := (auth.Entity{User: auth.Named("alice"), ClientID: auth.Default()}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

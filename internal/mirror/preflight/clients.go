@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
@@ -75,12 +77,29 @@ func (in *inspection) checkQuotas(ctx context.Context) error {
 	quotas, err := in.admin.DescribeClientQuotas(ctx, false, nil)
 	var entities []string
 	for _, q := range quotas {
-		entities = append(entities, q.Entity.String())
+		if _, here := in.View.Policy().Quotas[entityOf(q.Entity)]; !here {
+			entities = append(entities, q.Entity.String())
+		}
 	}
 	if len(entities) > 0 {
 		in.addf(report.Warning, "quotas", "", "quotas are not copied (%s); use raftsman quota set", some(entities))
 	}
 	return err
+}
+
+func entityOf(components kadm.ClientQuotaEntity) (e auth.Entity) {
+	for _, p := range e.Parts() {
+		for _, c := range components {
+			switch {
+			case c.Type != p.Type:
+			case c.Name == nil:
+				*p.Selector = auth.Default()
+			default:
+				*p.Selector = auth.Named(*c.Name)
+			}
+		}
+	}
+	return e
 }
 
 // checkTokens only counts the tokens, because the response holds their secrets.
