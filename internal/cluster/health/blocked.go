@@ -19,11 +19,11 @@ var blockedKinds = []struct {
 		"add nodes, give the nodes more memory or a higher --max-replicas, or delete the topic, which destroys all its records"},
 	{BlockedShardUnopened, "shards-not-opened", Degraded, "%s: replicas on %s stay closed, because their shards also hold a topic that would not fit the memory",
 		"follow the remedy of replicas-not-opened; the shards then open by themselves"},
-	{BlockedStalled, "partitions-stalled", Broken, "%s: the leader on %s commits nothing",
-		"check the other findings, and at the disks and logs of the replicas' nodes"},
-	{BlockedInSync, "partitions-too-few-in-sync", Broken, "%s: the leader on %s refuses acks=all, because fewer replicas than min.insync.replicas are in sync",
+	{BlockedStalled, "partitions-stalled", Broken, "%s: nothing is committed on %s",
+		"check the other findings, and the disks and logs of the replicas' nodes"},
+	{BlockedInSync, "partitions-too-few-in-sync", Broken, "%s: acks=all is refused on %s, because fewer replicas than min.insync.replicas are in sync",
 		"bring the missing replicas back, or lower min.insync.replicas; a majority is always required"},
-	{BlockedRestoring, "partitions-restoring", Degraded, "%s: the leader on %s takes no records until the restore from a backup ends",
+	{BlockedRestoring, "partitions-restoring", Degraded, "%s: writes are refused on %s until the restore from a backup ends",
 		"wait; if the restore was interrupted, run it again, or delete the topic, which destroys all its records here"},
 }
 

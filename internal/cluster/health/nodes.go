@@ -53,11 +53,10 @@ func nodesAway(in *Input) (found []Finding) {
 			f.Partitions = short.names()
 			f.What += fmt.Sprintf(": %s missing a replica (%s)", short.count(), in.Reader.some(f.Partitions))
 		}
-		which := "NODE"
+		f.Do = "for each node: " + a.do
 		if len(a.nodes) == 1 {
-			which = fmt.Sprint(a.nodes[0])
+			f.Do = strings.ReplaceAll(a.do, "NODE", fmt.Sprint(a.nodes[0]))
 		}
-		f.Do = strings.ReplaceAll(a.do, "NODE", which)
 		if len(a.peers) > 0 {
 			f.Do = fmt.Sprintf("etcd still has %s registered: if running, check the network to %s; if not, %s", named(a.nodes), some(a.peers), f.Do)
 		}
