@@ -276,8 +276,10 @@ func TestListeners(t *testing.T) {
 		"Service/raftsman-2-outside": {"nodePort:31002 port:9094", "pod-name:raftsman-2"},
 		"Service/raftsman-1-public":  {"hostname:raftsman-1.kafka.example.com", "type:LoadBalancer"},
 	})
-	if id := "StatefulSet/raftsman"; !reflect.DeepEqual(render(t, "raftsman")[id], render(t, "raftsman", "--set=listeners=null")[id]) {
-		t.Error("the default of listeners changes the nodes")
+	for _, without := range []string{"listeners=null", "listeners.legacy=null,listeners.outside=null,listeners.public=null"} {
+		if id := "StatefulSet/raftsman"; !reflect.DeepEqual(render(t, "raftsman")[id], render(t, "raftsman", "--values=testdata/listeners.yaml", "--set="+without)[id]) {
+			t.Errorf("%s does not give the nodes of a chart without listeners", without)
+		}
 	}
 }
 

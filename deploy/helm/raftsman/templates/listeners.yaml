@@ -1,9 +1,16 @@
-{{- range $name, $listener := .Values.listeners }}
+{{- range $name, $listener := include "raftsman.listeners" $ | fromJson }}
 {{- if $listener.service }}
 {{- range $ordinal := until (int $.Values.replicas) }}
 {{- include "raftsman.resource" (list $ "listenerService" (list $ $name $ordinal)) }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The listeners as JSON, without those that --set listeners.NAME=null has removed. */}}
+{{- define "raftsman.listeners" -}}
+{{- $kept := dict }}
+{{- range $name, $listener := .Values.listeners }}{{ with $listener }}{{ $_ := set $kept $name . }}{{ end }}{{ end }}
+{{- toJson $kept }}
 {{- end }}
 
 {{/* The Service that leads to one pod's listener. Takes (list $ NAME ORDINAL). */}}
@@ -33,7 +40,7 @@ spec:
 
 {{/* The arguments for the listeners. They must not depend on the number of pods. */}}
 {{- define "raftsman.listenerArguments" -}}
-{{- range $name, $listener := .Values.listeners }}
+{{- range $name, $listener := include "raftsman.listeners" $ | fromJson }}
 {{- $host := print "$(POD_NAME)." (include "raftsman.podDomain" $) }}
 {{- $port := $listener.port }}
 {{- with $listener.service }}
@@ -49,7 +56,7 @@ spec:
 
 {{/* The ports of the listeners for clients inside Kubernetes, for a Service. */}}
 {{- define "raftsman.listenerPorts" -}}
-{{- range $name, $listener := .Values.listeners }}
+{{- range $name, $listener := include "raftsman.listeners" $ | fromJson }}
 {{- if not $listener.service }}
     - {name: {{ quote $name }}, port: {{ $listener.port }}}
 {{- end }}

@@ -103,7 +103,7 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: https, containerPort: 8080}
             - {name: peer, containerPort: 7070}
-            {{- range $name, $listener := .Values.listeners }}
+            {{- range $name, $listener := include "raftsman.listeners" $ | fromJson }}
             - {name: {{ quote $name }}, containerPort: {{ $listener.port }}}
             {{- end }}
           resources: {{ toJson .Values.resources }}

@@ -36,7 +36,7 @@
 {{- end }}
 {{- $ports := list 2379 2380 7070 8080 9092 }}
 {{- $nodePorts := list }}
-{{- range $name, $listener := .listeners }}
+{{- range $name, $listener := include "raftsman.listeners" $ | fromJson }}
 {{- if has $name (list "default" "kafka" "https" "peer" "etcd-client" "etcd-peer") | or (has (int .port) $ports) }}
 {{- fail (printf "listeners.%s: the chart or another listener has this name or port: choose another" $name) }}
 {{- end }}
