@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -225,11 +226,14 @@ func startKeycloak(t *testing.T, realm string) string {
 	file := filepath.Join(filepath.Dir(program), "../data/import/company-realm.json")
 	expect.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(realm), 0o600))
 	p := &child.Process{
-		Name: "keycloak", Log: filepath.Join(dir, "keycloak.log"), Env: child.Environ("JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1"),
+		Name: "keycloak", OwnGroup: true, Log: filepath.Join(dir, "keycloak.log"), Env: child.Environ("JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1"),
 		Args: []string{program, "start", "--optimized", "--import-realm", "--cache", "local", "--http-enabled", "true", "--http-host", "127.0.0.1", "--http-port", port, "--hostname-strict", "false"},
 	}
 	expect.NoError(t, p.Start())
-	t.Cleanup(p.Kill)
+	t.Cleanup(func() {
+		_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // Java is a child of the script
+		p.Kill()
+	})
 	issuer := "http://" + net.JoinHostPort("localhost", port) + "/realms/company"
 	testwait.Wait{Limit: time.Minute, Costly: true}.For(t, "Keycloak", func() error {
 		if p.Exited() {
