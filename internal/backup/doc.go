@@ -17,7 +17,13 @@
 // An object holds Kafka record batches, back to back, as the cluster has them. The id
 // is the time at which the backup began, so that ids sort by age.
 //
-// Encrypted wraps a Place, so that the rest of the package sees this layout in plain text.
+// format.go has the fields. A part's first object may begin below its start, and its gaps are the offsets that it lacks
+// after that. The text of a finding is only for people, and an empty one is withdrawn. A lock has up to 256 zero bytes.
+// Each renewal changes its length, and an empty one is released.
+//
+// Encrypted wraps a Place, so that the rest of the package sees this layout in plain text. Each file is then an age
+// file, whose name has the checksum encrypted and ends in .v1.age. One plain file,
+// backups/99991231T235959.999Z/manifest-<sha256>.json, names the public key.
 //
 // # Consistency
 //

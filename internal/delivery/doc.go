@@ -42,4 +42,18 @@
 //
 // window.reading, Service.mu, window.mu, claims.mu, the partition's locks, waiters.mu. Nothing is committed and no
 // caller's function is run under Service.mu or window.mu.
+//
+// # A record's way
+//
+//  1. Acquire (fetch.go) confirms the leader's term, reads, and locks the records in memory.
+//  2. Acknowledge (service.go) commits their new status before it responds. An expired lock is committed the same way.
+//  3. Each replica updates the group's ranges and start offset (replica/partition/shares.go).
+//  4. The leader writes rejected and exhausted records to the dead-letter topic, and then commits them as done
+//     (deadletter).
+//  5. A redrive reads the letters, and has the leader reopen their offsets (redrive).
+//
+// # Internal limits
+//
+//   - Offsets that the rest of a batch adds to a window: 10,000.
+//   - Dead letters above 1 MiB: one at a time on each node.
 package delivery

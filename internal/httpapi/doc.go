@@ -37,8 +37,19 @@
 //	GET  /cluster/resize/N what remains of a resize
 //	POST /cluster/resize/N submit its operations
 //
-// security.go has the routes of the built-in CA, and mirrors.go those of mirrors. rules.go says who
-// may call each route.
+// These are for commands, joining nodes and the console:
+//
+//   - GET and POST /partition/recover serve partition recover. With uploaded=true, a GET also searches tiered storage,
+//     and prefer=true stands for --prefer-tiered-storage.
+//   - GET /cluster/view serves restore-metadata. Only a superuser gets the users' verifiers.
+//   - GET /seed, POST /seed/join-token and /seed/gateway-certificate serve nodes with --seeds, and gateways. With
+//     security on, the caller must prove a shared secret.
+//   - POST /security/join-tokens, /certificates, /rotate-ca, /retire-ca and /enroll serve raftsman security, and nodes
+//     that join or renew.
+//   - POST /security/export serves backup create --security: users, ACLs, quotas, and this node's deny file and CA key.
+//   - GET /ui/forget-password always returns 401, which makes a browser log out of the console.
+//
+// mirrors.go has the routes of mirrors. rules.go says who may call each route.
 //
 // # Without room
 //

@@ -6,6 +6,13 @@
 //
 // A new finding needs a row and a call. A failure ends with a success, with its subject, or when it stops
 // repeating, so idle partitions cost nothing.
+//
+// Measurements that also drive decisions or metrics stay fields of a node's condition: links, clocks, disks, space,
+// blocked replicas, the oldest transaction, late erasure and etcd's members. So may-stop, readiness and stepping aside
+// never wait for a grace.
+//
+// A problem travels with its row, so a node can report a kind that it does not know. Nodes also send their problems in
+// the fields that 0.4.0 reads (health/released.go), where a new kind appears as job-stalled or fallback-active.
 package jobs
 
 import (

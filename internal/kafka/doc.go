@@ -85,4 +85,16 @@
 //     a client that has gone thus costs its partitions nothing after one ring.
 //   - A session's partitions belong to whoever holds its token; only Ring comes
 //     from elsewhere, under the partition's lock.
+//
+// # Internal limits
+//
+// docs/reference/limits.md has those that users can meet.
+//
+//   - Clients with their own quota state: 100,000; further client ids share one.
+//   - Unanswered requests of a connection: 512, and 64 MiB.
+//   - A response of more than 1 MiB about groups or transactions closes its connection while unread responses take
+//     twice their budget (--kafka-max-response-memory).
+//   - Fetch sessions: 1,000, and 64 MiB; further clients fetch without one. A new session ends those that were unused
+//     for 15 minutes.
+//   - Partitions in a page of DescribeTopicPartitions: 2,000.
 package kafka

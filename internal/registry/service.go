@@ -14,6 +14,7 @@
 //
 //   - The catalog changes only by reading the log, so an append with an unknown outcome needs no repair.
 //   - A schema that is found by its id is returned without confirming the term: an id never changes its content.
+//     A deposed leader can therefore return a permanently deleted schema until its lease ends.
 //   - Clients do not retry a 404. So "not found" needs a confirmed term, or etcd's word that there is no topic.
 //
 // # What clients see
@@ -38,6 +39,16 @@
 //   - A schema may have 200 levels, and 10,000 declarations or subschemas. Its patterns may together have about 200
 //     Unicode classes, such as \p{L}.
 //   - GET /schemas returns up to 8 MiB of text. Beyond that, clients use its offset and limit.
+//
+// # Choices
+//
+// ADR 74 has the larger ones.
+//
+//   - The command imports through a route of its own. Confluent's import mode would stop a subject's producers, and
+//     stay on after an interruption.
+//   - The console has no shared cache for this registry. Each request reads it with the viewer's rights.
+//   - A JSON Schema that is registered here gets another GUID than Confluent's, which an Avro schema with the same text
+//     could have too.
 package registry
 
 import (

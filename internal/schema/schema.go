@@ -25,6 +25,27 @@
 //   - Binary data that begins with a zero byte can look like a schema id. After at most 50 unknown ids,
 //     a topic's keys or values get one look-up a second.
 //   - Without any schema in the built-in registry, the commands that convert records exit with 2.
+//
+// # Compatibility checks
+//
+//   - Avro follows Apache's Java library, and make test-differential compares the two. twmb/avro gave another verdict
+//     for 21 of 2,025 pairs, and refused 7 of 29 unusual schemas that Java takes. Only registration is strict: decoding
+//     takes any schema that it can use.
+//   - Protobuf and JSON Schema are compiled by libraries, and protoprint turns descriptors into text. The checks are
+//     ours, because Confluent's are not open source. They accept a change only if they can prove that the reader keeps
+//     every value. So they refuse some changes that Confluent accepts, such as int64 to int32. Tests with generated
+//     schemas and data look for wrong acceptances.
+//   - Normal forms are canonical JSON from our own code. Ids are their hash, so no library's output may be part of
+//     them.
+//
+// # Why no library
+//
+//   - twmb/avro 1.11.0 cannot limit the decoded size. For 100,000 records with a boolean and 100 null fields each (100
+//     kB), it allocated 474 MiB, where ours stops after 97 MiB. It writes Avro's standard JSON, with decimals as bytes
+//     and dates as numbers, and passed 13 of 28 cases of TestAvroBothWays. Its unions keep their branch only if all are
+//     labelled, and it silently dropped a big-decimal's scale and a time's precision.
+//   - franz-go/pkg/sr 1.9.0 read a response of 100 MiB whole, took {} for a schema, and returned an error page with the
+//     password as its error text.
 package schema
 
 import (

@@ -37,4 +37,17 @@
 // The examples come from the release's --help, README and manual. rules_test.go skips or rewrites them.
 // One that still has an address or an absolute path fails without being run, which catches mistakes but
 // is no sandbox. A script starts only after its commands have identified the test's own cluster.
+//
+// # Blind spots
+//
+// The checks do not see:
+//
+//   - Behaviour that no case reaches, such as prompts, S3, Kubernetes, discovery, seeds and recovery from a lost
+//     majority.
+//   - Standard error, tables, most HTTP headers, the values of metrics and labels, and sizes that nodes publish with a
+//     delay.
+//   - An optional field or a fault's metric that is declared but never filled. That includes the etcd fields of running
+//     operations, and the keys status-pages, frozen and security-restored.
+//   - Exit code 0 of cluster health, while the cluster reports a slow disk or processor.
+//   - A query parameter or variable that no case uses, if one place drops it while another still reads it.
 package compat

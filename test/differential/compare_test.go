@@ -19,6 +19,7 @@ const (
 	recordedFile    = "testdata/kafka.txt"
 	differencesFile = "testdata/differences.txt"
 	manualFile      = "../../docs/reference/kafka.md"
+	detailsFile     = "../../internal/kafka/differences.go"
 )
 
 // exclusive names the scenario that runs alone, before the others.
@@ -117,15 +118,18 @@ func readSections(t *testing.T, file string) map[string][]result {
 
 // listedDifferences returns raftsman's responses in the cases where the manual says that it differs.
 func listedDifferences(t *testing.T) map[string]string {
-	manual, err := os.ReadFile(manualFile)
-	if err != nil {
-		t.Fatal(err)
+	var words string
+	for _, file := range []string{manualFile, detailsFile} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		words += strings.Join(strings.Fields(strings.ReplaceAll(string(text), "\n//", " ")), " ")
 	}
-	words := strings.Join(strings.Fields(string(manual)), " ")
 	listed := make(map[string]string)
 	for quote, cases := range readSections(t, differencesFile) {
 		if quote == "" || !strings.Contains(words, quote) {
-			t.Errorf("%s does not say %q", manualFile, quote)
+			t.Errorf("neither %s nor %s says %q", manualFile, detailsFile, quote)
 		}
 		for _, c := range cases {
 			listed[c.name] = c.response

@@ -4,7 +4,7 @@
 //
 // testdata/kafka.txt has Kafka's responses, so TestRaftsman needs no Java and is part of
 // `make test`. testdata/differences.txt has the responses of raftsman that differ on purpose, under
-// the words with which docs/reference/kafka.md explains them.
+// the words with which docs/reference/kafka.md or internal/kafka/differences.go explains them.
 //
 // `make test-differential` also checks the recording against Kafka. After adding a case to a
 // cases_*_test.go file, record it with `make test-differential UPDATE=1`.

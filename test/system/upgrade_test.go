@@ -17,6 +17,33 @@ import (
 // TestUpgradeFromRelease checks, for each commit in test/compat/releases.txt, that
 // everything the released binary stored on disk, in etcd and in a backup is intact
 // after an upgrade to the working tree. A release's feature level decides what it writes.
+//
+// From each level on, a release writes the following. The test confirms that this state is partly in snapshots and
+// partly only in the raft log.
+//
+//   - Level 1: plain, compacted, trimmed and deleted topics, producer state, offsets, settings, backups and an embedded
+//     etcd.
+//   - Level 3: its CA, certificates, users, ACLs and quotas.
+//   - Level 4: committed, aborted and open transactions, and a KIP-848 group.
+//   - Level 5: shards and a split.
+//   - Level 6: tiered segments, mirrors, share groups, a merge, --wal-dir, view-changes and encrypted backups.
+//   - Level 7: signs in the store, switches there and back, a mirror's exclusions, back-off, redrives, lost jobs, its
+//     broker settings and a backup with a gap.
+//
+// Four subtests then run. In the first three, every replica must return everything that was written, and any repair is
+// a failure, because it would hide an unreadable format.
+//
+//   - wal: the current binary opens a copy of the data while etcd is down. Under load, the nodes are upgraded, rolled
+//     back and upgraded again. The test raises the feature level, finishes the release's open work, switches and
+//     redrives again, purges a tiered topic, restores the backups, and kills and restarts all nodes.
+//   - boltdb: the current binary opens such a copy with --raft-store boltdb.
+//   - catch-up: each version installs the other's snapshots, and both take part in a split.
+//   - embedded-etcd: all nodes are killed and upgraded, and one is rolled back. The etcd members, CA, logins and ACLs
+//     must survive.
+//
+// The test does not cover S3, --seeds, mirrored transactions or ACLs, mirror recopy, the entries that correct a wrong
+// clock's stamps, snapshot transfers of internal topics, or the summaries of 512 or more aborted transactions. Nor does
+// it upgrade during a split, merge, switch, CA rotation, replica move or consumer group rebalance.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, release := range listReleases(t) {

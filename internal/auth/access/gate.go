@@ -15,6 +15,14 @@
 // describe, and for a cause or a reason that could hold such a name.
 //
 // Before its login, a Kafka connection may send requests of up to 64 KiB. A failed login is delayed by 100 ms.
+//
+// # A request
+//
+//  1. A client certificate or a SASL exchange yields the caller (login.go).
+//  2. Check confirms for each request that the login is still valid.
+//  3. Authorize evaluates the ACLs. The Kafka port, the HTTP routes and RPC each declare what their requests need in a
+//     rules.go.
+//  4. Changed writes an administrative change to the audit log, which also gets the denials.
 package access
 
 import (

@@ -101,4 +101,18 @@
 //     so that needs no new format. A name that has assignments never gets a new id.
 //   - A plan visits all raft groups, so Run rests ten times as long as it took, up to a second, or until a topic changes.
 //   - A planner that looks at partitions for a new reason needs that reason in world.atRest and index.openChanged.
+//
+// # One shard for each node
+//
+// ADR 73 has the decision. One shard gets all of its leader's new partitions, so its followers are chosen by the open
+// shards that they follow, and only then by their replicas. That cannot fill racks of different sizes evenly, so such
+// clusters keep four shards for each node. Opening shards on the emptiest nodes instead put all of a new topic on a
+// node that was just added.
+//
+// Two other ways were measured, and not taken:
+//
+//   - Four shards on one connection need a quarter to a third fewer writes than on two, but only 5% less CPU.
+//   - GOMAXPROCS=1 saves a third of the context switches, because Go then wakes no idle thread for each goroutine that
+//     becomes ready. It saves under 10% of the CPU, and the whole node waits for each fsync until the runtime hands its
+//     processor on.
 package controller

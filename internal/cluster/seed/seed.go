@@ -1,5 +1,12 @@
 // Package seed lets a node find its cluster through a fixed list of nodes, the seeds, and lets nodes
 // and gateways get their certificates with a shared secret. ADR 46 has the reasoning.
+//
+//   - Each seed reports which process it sees as the first, so lists in different orders cannot yield two clusters. A
+//     node that has found a cluster waits until etcd holds that cluster's id.
+//   - A secret is proved with HMAC-SHA256 over keying material from the TLS 1.3 session, under a label for each
+//     direction. A false server can test guesses against the client's proof, so secrets must be random. A
+//     password-authenticated key exchange would lift that, with more cryptographic code.
+//   - Gateways face other networks, so they have their own secret.
 package seed
 
 import (

@@ -24,6 +24,14 @@ import (
 //     new shard, which begins with their state (Founding).
 //  3. When the new shard has committed an entry, the partitions are released, and removed as deleted
 //     ones are. A node that has missed step 2 keeps them as earlier copies (copies.go).
+//
+// TestSplitModelNeedsEachRule shows why three rules are needed:
+//
+//   - The source keeps sealed partitions until the new shard has committed. Otherwise one node could hold the only
+//     copy.
+//   - A node links segments only after a durable snapshot with the seal. Otherwise a restart would truncate them.
+//   - A leader announces a partition only after applying its log's seals. Otherwise clients could ignore the new
+//     shard's lower epoch.
 
 // Split names the partitions that leave a raft group for a new shard.
 type Split struct {

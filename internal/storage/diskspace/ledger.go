@@ -1,6 +1,24 @@
 // Package diskspace keeps the ledger of a volume: its free bytes and inodes, less what is promised to
 // writers. The ledger's Level decides which new work a node accepts, and Spend keeps the work that it has
 // accepted from taking the last bytes. ADR 59 has the argument.
+//
+// # Rules
+//
+//   - A leader takes records only while a majority of the voters is in sync and has room.
+//   - Its records in flight must fit into a sixth of what those voters have left above the followers' limit, because
+//     each is stored twice and other nodes lead too. Further batches wait, since a refusal would lose or reorder
+//     records that fit.
+//   - Below half of --min-free-disk, a follower refuses entries with records as "busy". It still takes them if the
+//     others that are up are no majority, or if a refused entry stays uncommitted, because retention can only be
+//     committed after them.
+//   - A leader releases the entries that only refusing followers lack, once a snapshot covers them. Those followers
+//     remove the segments below its log start, and fetch the rest if it fits.
+//   - Earlier releases report no disk level, so their state in etcd counts. Their leaders release nothing early, so a
+//     refusing follower requests the log start, and follows again when that has risen.
+//   - Segments, transfers, repairs, compaction and new log files stop at a floor. The embedded etcd's log files have 1
+//     MiB instead of 64 MB, so that one fits into it.
+//   - The write-ahead log keeps its own reserve, because pkg/replication works without a ledger. A node that has
+//     released it still takes part in elections, because a new consumer group needs leaders for __consumer_offsets.
 package diskspace
 
 import (

@@ -99,6 +99,11 @@ func runInBubble(func())
 
 // BenchmarkIdle measures idle clusters with 1,000 partitions for each node, at feature level 5, where
 // nodes repeat their leaderships, and then at the newest level. It reports medians of three rounds.
+//
+// A round has 21 simulated seconds. Bytes exclude TCP and TLS. The heap is estimated from a memory profile, and
+// excludes the simulated disks and etcd. The largest size, 30 nodes, takes five CPU-minutes and up to 7 GiB of memory.
+//
+//	go test -tags simulation -ldflags=-checklinkname=0 -run '^$' -bench Idle -benchtime 1x -cpu 2 -timeout 0 ./internal/torture/simulation
 func BenchmarkIdle(b *testing.B) {
 	for _, nodes := range []int{3, 10, 30} {
 		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
