@@ -325,12 +325,13 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 }
 
-// look asks all nodes whether they are ready, and one of them for the others.
+// look asks all nodes whether they are ready, and one of them for the others. Each step has its own
+// time limit, because a silent node uses up that of the probes.
 func (p *Proxy) look(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lookLimit)
-	defer cancel()
 	if p.Ready() != nil {
+		ctx, cancel := context.WithTimeout(ctx, lookLimit)
 		seeds, err := p.opts.Seeds(ctx)
+		cancel()
 		if err != nil {
 			p.opts.Logger.Debug("no addresses of nodes", "err", err)
 		}
@@ -377,6 +378,8 @@ func (p *Proxy) look(ctx context.Context) {
 
 // probe asks nodes whether they are ready.
 func (p *Proxy) probe(ctx context.Context, addrs []string) {
+	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	defer cancel()
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
 		wg.Go(func() {
@@ -404,5 +407,7 @@ func (p *Proxy) name(addr string, fit bool) {
 }
 
 func (p *Proxy) get(ctx context.Context, addr, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	defer cancel()
 	return adminclient.New(p.transport).Get(ctx, addr, path, maxClusterJS)
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // another starts a node that speaks HTTP as nodes do with each other, and returns its address.
@@ -73,5 +76,24 @@ func TestProxyUsesUnreadyNodesOnlyIfNoneIsReady(t *testing.T) {
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("got %d %q, want a response from %q", w.Code, w.Body, want)
 		}
+	}
+}
+
+// One look finds a new node and probes it, so the gateway needs the old ones no longer.
+func TestProxyFindsNewNodesBesideASilentOne(t *testing.T) {
+	t.Parallel()
+	added := another(t, func(http.ResponseWriter, *http.Request) {})
+	seeds := []string{
+		another(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }),
+		another(t, func(w http.ResponseWriter, _ *http.Request) {
+			expect.NoError(t, json.NewEncoder(w).Encode(map[string][]cluster.Node{"nodes": {{HTTP: added, State: cluster.StateReady}}}))
+		}),
+	}
+	p, err := NewProxy(ProxyOptions{Seeds: func(context.Context) ([]string, error) { return seeds, nil }, Logger: slog.New(slog.DiscardHandler)})
+	expect.NoError(t, err)
+	defer p.transport.CloseIdleConnections()
+	p.look(t.Context())
+	if found := p.nodes[added]; found == nil || !found.up {
+		t.Errorf("the new node is %+v", found)
 	}
 }
