@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -159,8 +158,7 @@ func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
 	}
 	cfg = new(tls.Config)
 	if p.CA == "" {
-		system, _ := x509.SystemCertPool() // nil if it cannot be read
-		cfg.RootCAs = publicca.Fallback(system)
+		cfg.RootCAs = publicca.System()
 	} else if cfg.RootCAs, err = pki.ReadPool(p.CA); err != nil {
 		return nil, fmt.Errorf("ca: %w", err)
 	}

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -64,8 +63,7 @@ func New(c Config) (*Registry, error) {
 	}
 	transport := &http.Transport{DialContext: dial.WithNetwork(dial.TCP(requestTimeout)), Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if c.CA == "" && u.Scheme == "https" {
-		system, _ := x509.SystemCertPool() // nil if it cannot be read
-		transport.TLSClientConfig = &tls.Config{RootCAs: publicca.Fallback(system)}
+		transport.TLSClientConfig = &tls.Config{RootCAs: publicca.System()}
 	} else if c.CA != "" {
 		pool, err := pki.ReadPool(textio.ExpandHome(c.CA))
 		if err != nil {

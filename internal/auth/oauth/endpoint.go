@@ -2,7 +2,6 @@ package oauth
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -46,8 +45,7 @@ func CheckWebURL(text string) error {
 func newHTTPClient(ca string) (*http.Client, error) {
 	transport := &http.Transport{DialContext: dial.WithNetwork(dial.TCP(fetchTimeout)), Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if ca == "" {
-		system, _ := x509.SystemCertPool() // nil if it cannot be read
-		transport.TLSClientConfig = &tls.Config{RootCAs: publicca.Fallback(system)}
+		transport.TLSClientConfig = &tls.Config{RootCAs: publicca.System()}
 	} else {
 		pool, err := pki.ReadPool(ca)
 		if err != nil {

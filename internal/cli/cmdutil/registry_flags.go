@@ -25,7 +25,7 @@ func BindRegistry(f *pflag.FlagSet, c *schema.Config) {
 func BindRegistryLogin(f *pflag.FlagSet, c *schema.Config) {
 	f.StringVar(&c.User, "schema-registry-user", "", "user that logs in to the schema registry")
 	f.StringVar(&c.PasswordFile, "schema-registry-password-file", "", "file with the password of --schema-registry-user")
-	f.StringVar(&c.CA, "schema-registry-ca", "", "PEM file with the CAs that verify the schema registry (default: the system's)")
+	f.StringVar(&c.CA, "schema-registry-ca", "", "PEM file with the CAs that verify the schema registry (default: the system's, or the public ones if it has none)")
 }
 
 // OverrideRegistry replaces the settings that are given. Another URL replaces them all, so that

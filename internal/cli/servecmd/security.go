@@ -63,7 +63,7 @@ func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.OAuth.ConsoleClientID, "oauth-console-client-id", "", "the console's client id with --oauth-issuer; enables single sign-on")
 	f.StringVar(&s.OAuth.ConsoleSecretFile, "oauth-console-secret-file", "", "file with the secret of that client (default: a public client)")
 	f.StringVar(&s.OAuth.ConsoleScopes, "oauth-console-scopes", "", "scopes that the console requests besides openid, separated by spaces")
-	f.StringVar(&s.OAuth.CA, "oauth-ca", "", "PEM file with the CAs that verify the token issuer (default: the system's)")
+	f.StringVar(&s.OAuth.CA, "oauth-ca", "", "PEM file with the CAs that verify the token issuer (default: the system's, or the public ones if it has none)")
 }
 
 func (w *securityFlags) bind(f *pflag.FlagSet, s *node.Security) {

@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -66,9 +65,8 @@ func newAzureLogin(account string, https bool, o Options) (*azureLogin, error) {
 }
 
 func azureTransport(proxy func(*http.Request) (*url.URL, error)) http.RoundTripper {
-	system, _ := x509.SystemCertPool() // nil after an error
 	t := dial.HTTP(dial.TCP(defaultStall))
-	t.Proxy, t.TLSClientConfig = proxy, &tls.Config{RootCAs: publicca.Fallback(system)}
+	t.Proxy, t.TLSClientConfig = proxy, &tls.Config{RootCAs: publicca.System()}
 	t.MaxIdleConnsPerHost, t.IdleConnTimeout, t.DisableCompression = maxCalls, time.Minute, true
 	return t
 }
