@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -38,6 +39,25 @@ func TestEveryFieldIsStoredInEtcd(t *testing.T) {
 		a.Permission, a.Operation, a.Type, a.Pattern = auth.Deny, auth.Write, auth.UserType, auth.Literal
 		return roundtrip.ThroughJSON(a)
 	})
+}
+
+func TestEveryFieldOfAPagedStatusIsStored(t *testing.T) {
+	roundtrip.Check(t, func(s *NodeStatus) (NodeStatus, error) {
+		s.Node = 1
+		var p pager
+		p.update(*s, AssignmentMap{})
+		d := revise(Keys{}, new(View), func(rel string, _ item, err error) { t.Fatal(rel, err) })
+		for i := range int32(len(p.pages)) {
+			value, err := p.encode(s.Node, i)
+			if err != nil {
+				return NodeStatus{}, err
+			} else if value != nil {
+				d.put(fmt.Sprint("status-pages/1/", i), item{value: value})
+			}
+		}
+		d.joinPages()
+		return d.next.Status[1], nil
+	}, "NodeStatus: Paged")
 }
 
 func TestEveryFieldOfTheSavedViewIsStored(t *testing.T) {
