@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export RAFTSMAN_HOURS=${RAFTSMAN_HOURS:-10}
+export CI=true # a Go on which seeds do not replay fails test-simulation
 run=$({
 	git rev-parse HEAD
 	git diff HEAD
