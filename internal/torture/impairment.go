@@ -1,6 +1,22 @@
+//go:build simulation
+
 package torture
 
 import "math/rand/v2"
+
+// MirrorSite is a Site that can also run a source for mirrors.
+type MirrorSite interface {
+	// StartSource starts an empty cluster of one node, and returns its Kafka address. Faults do not affect it.
+	StartSource() (n Node, broker string, err error)
+	// RemoveSource stops that cluster and discards its data.
+	RemoveSource() error
+}
+
+// CloneSite is a Site in simulated time, which can be copied.
+type CloneSite interface {
+	// Clone starts a cluster from copies of all disks and of etcd. It shares only the object store.
+	Clone(rnd *rand.Rand) (clone Site, stop func() error, err error)
+}
 
 // ImpairableSite is a Site whose surroundings can half work.
 type ImpairableSite interface {

@@ -3,7 +3,6 @@ package torture
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -30,20 +29,6 @@ type Site interface {
 	Store() *Store
 	// Command runs the raftsman command line, and returns its standard output.
 	Command(ctx context.Context, args ...string) ([]byte, error)
-}
-
-// MirrorSite is a Site that can also run a source for mirrors.
-type MirrorSite interface {
-	// StartSource starts an empty cluster of one node, and returns its Kafka address. Faults do not affect it.
-	StartSource() (n Node, broker string, err error)
-	// RemoveSource stops that cluster and discards its data.
-	RemoveSource() error
-}
-
-// CloneSite is a Site in simulated time, which can be copied.
-type CloneSite interface {
-	// Clone starts a cluster from copies of all disks and of etcd. It shares only the object store.
-	Clone(rnd *rand.Rand) (clone Site, stop func() error, err error)
 }
 
 // Node is a machine of a Site.
