@@ -2,6 +2,19 @@ module github.com/raftsman/raftsman
 
 go 1.26.0
 
+// The code works around these behaviours. Check each one before you upgrade the dependency.
+//
+//   - hashicorp/raft: A follower can take a commit index beyond what an append covers. Buffered entries get no answer
+//     at shutdown, unless their future's ShutdownCh is set. VerifyLeader counts learners. A leader ignores a later term
+//     in the response to a heartbeat. Installing a snapshot truncates a monotonic store. A term that cannot be saved
+//     causes a panic. A candidate by TimeoutNow that loses stays one, and ignores the next TimeoutNow. A replica
+//     refuses candidates that are no voters in its own, possibly outdated, configuration; it checks the request's id,
+//     and records its vote under the address.
+//   - kmsg: The decoder trusts the counts in a request.
+//   - etcd client: Watch blocks until the server acknowledges it. Watches share one stream and its token.
+//   - etcd server: It reads trusted CAs only at its start, and checks names in certificates but not URIs.
+//   - Linux: Pages count as clean after a failed fsync, so a retry proves nothing.
+
 require (
 	connectrpc.com/connect v1.21.1
 	connectrpc.com/grpchealth v1.4.0

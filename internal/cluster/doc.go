@@ -94,4 +94,26 @@
 //
 // Store.mu is the only lock. It is held for changes of memory, never across a
 // call to etcd or the disk.
+//
+// # A change's way
+//
+//  1. follow.go turns etcd's events into a new view, which shares unchanged topics and assignments with the last one.
+//  2. Consumers skip the changes that they do not depend on (view_changes.go). An ACL or a topic's retention does not
+//     wake the controller.
+//  3. A topic's partitions share one copy of its settings. The node scans the partitions only of shards that have
+//     changed (replica/follow.go).
+//  4. The node saves the changed keys about once a second, and users, ACLs and quotas at once (disk_changes.go).
+//  5. The controller plans over the raft groups, and over the partitions of changed topics (controller/index.go).
+//
+// Some work still grows with the cluster. After a change of placements, each node visits every raft group and topic. A
+// health check visits all partitions. These rules keep the rest small (ADR 71):
+//
+//   - A shard's assignments differ only in topic and slot. A node decodes their placement once (assignment_text.go),
+//     and they share it.
+//   - Statuses and the tables of leaders are kept by topic, and only changed topics are rebuilt. A shard's partitions
+//     share a few pages (status_pager.go) of its leader's status, so an election rewrites only those.
+//   - The controller keeps an index of partitions. A plan visits all raft groups, but only the partitions of topics
+//     that have changed or still need work. The planners are the same for both kinds of plan, so there is no second
+//     planner to keep correct. An index is dropped after ten minutes, and in tests an invariant compares each plan with
+//     a full one.
 package cluster

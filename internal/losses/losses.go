@@ -2,6 +2,9 @@
 // place with such rules: apply, the config commands, the console, promotions and switches show its result.
 //
 // Between is pure. Preview and Read get its input from a cluster, with the Kafka protocol.
+//
+// A mirror reports the result as settings_loss, and not in loss. That list is about what has not been copied, and
+// released scripts wait for it to become empty.
 package losses
 
 import (

@@ -3,6 +3,10 @@
 //
 // A group gets the worst verdict of the topics that the client may describe. Transaction markers, aborted
 // records, and jobs that are in flight or in a back-off do not count as waiting.
+//
+// No verdict has a threshold in records, because a lag of 10,000 is nothing for one group and a day's work for another.
+// A partition is behind if the group takes longer than its commit interval to reach what was the end. A trend counts
+// once it exceeds what one commit can change.
 package progress
 
 import (

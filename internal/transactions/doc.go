@@ -20,6 +20,8 @@
 // Enlisting is the exception: a deposed coordinator may approve of a transaction that has ended,
 // because the partition then has its marker and refuses the batch.
 //
+// While a coordinator loads, its requests wait. Those of consumer groups are refused, so the two share no code for it.
+//
 // # Lost transactions
 //
 // A recovery of a coordinator's log can lose a transaction that is open in a partition. The partition's

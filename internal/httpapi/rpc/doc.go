@@ -52,4 +52,6 @@
 //
 // The gateway forwards a request to a node that is ready, and if none is, to any that responds.
 // The console's requests all go to the same node.
+//
+// Offsets are not clamped here, as they are by the command line and the console, so that similar code stays separate.
 package rpc

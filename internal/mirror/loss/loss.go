@@ -10,6 +10,10 @@
 //     rules, so the command first warns of a stuck loss.
 //   - Excluding a mirrored topic does not stop its copy, or it would be promoted with an unreported
 //     loss.
+//
+// A finding's impact is pending if its subject is about to be copied, later if the running promotion does not select
+// its topics, and listed if nothing waits for it. While the source is down, a new controller reports only unknown for
+// topics, groups and ACLs.
 package loss
 
 import (
