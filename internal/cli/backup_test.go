@@ -25,7 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
-// madeBackup is a backup of one batch in a directory, as docs/reference/formats.md has it.
+// madeBackup is a backup of one batch in a directory, as internal/backup/doc.go has it.
 func madeBackup(t *testing.T) (dir, object string) {
 	t.Helper()
 	dir = t.TempDir()

@@ -1,7 +1,7 @@
 // Package kubernetes tests the Helm chart on a real one-node Kubernetes 1.34, which run.sh starts. It needs the build
 // tag kubernetes.
 //
-// Each scenario installs the chart with default values under the restricted Pod Security profile, and CoreDNS caches
+// Each scenario installs the chart under the restricted Pod Security profile, and CoreDNS caches
 // for 30 s. Together they take 11 minutes on two cores. make test-kubernetes RUN=NAME runs one:
 //
 //	Template      Apply the output of helm template twice.

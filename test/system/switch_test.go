@@ -25,6 +25,7 @@ const (
 )
 
 // TestSwitchDrill switches two secured clusters there and back three times under load.
+// Records, offsets and ACLs must follow, and mirrors must fetch less than 1% of the history again.
 // RAFTSMAN_HISTORY_MIB is the size of their tiered topic. It logs the times without writes, and asserts none.
 func TestSwitchDrill(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // for named profiles

@@ -77,7 +77,8 @@ func (in *inspection) checkQuotas(ctx context.Context) error {
 	quotas, err := in.admin.DescribeClientQuotas(ctx, false, nil)
 	var entities []string
 	for _, q := range quotas {
-		if _, here := in.View.Policy().Quotas[entityOf(q.Entity)]; !here {
+		here := in.View.Policy().Quotas[entityOf(q.Entity)]
+		if here == nil || slices.ContainsFunc(q.Values, func(v kadm.ClientQuotaValue) bool { return here[v.Key] == 0 }) {
 			entities = append(entities, q.Entity.String())
 		}
 	}

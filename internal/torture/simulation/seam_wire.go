@@ -36,7 +36,7 @@ func peerFaults() []fault {
 }
 
 // vitalMessages are those without which a node cannot lead or coordinate. A network loses them only with the
-// rest of their connection, which is what nodes detect. So their loss alone is judged only after it ends (ADR 70).
+// rest of their connection, which is what nodes detect. So their loss alone is judged only after it ends (doc.go).
 var vitalMessages = []operation{
 	{peerSeam, "from", "1"}, {peerSeam, "from", "7"}, // appends and heartbeats
 	{peerSeam, "from", "80"}, {peerSeam, "to", "80"}, // who leads
