@@ -121,8 +121,8 @@ type Config struct {
 	CatchUpPinTime  time.Duration
 	CatchUpPinBytes int64
 
-	// OnFatal is called once when the log can't be written any more. What is
-	// acknowledged is safe; the process should end.
+	// OnFatal is called once when the log can't be written any more, or a manifest
+	// can't be read. What is acknowledged is safe; the process should end.
 	OnFatal func(error)
 
 	FS         FS

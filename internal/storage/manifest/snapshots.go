@@ -31,7 +31,8 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 }
 
 // Open returns the manifest of the newest snapshot, if it still is the one
-// with this id.
+// with this id. One that cannot be read ends the store, because a leader without its
+// manifest would keep a follower from catching up for ever.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
@@ -43,11 +44,14 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, ErrClosed
 	}
 	buf := make([]byte, e.size)
-	if _, err := s.store.file.ReadAt(buf, e.offset); err != nil {
-		return nil, nil, fmt.Errorf("read snapshot %s of group %d: %w", id, s.group, err)
+	_, err := s.store.file.ReadAt(buf, e.offset)
+	if err == nil {
+		if err = checkRecord(buf); err != nil {
+			err = &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
+		}
 	}
-	if err := checkRecord(buf); err != nil {
-		return nil, nil, &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
+	if err != nil {
+		return nil, nil, s.store.failLocked(fmt.Sprintf("read snapshot %s of group %d", id, s.group), err)
 	}
 	meta := e.meta
 	return &meta, io.NopCloser(bytes.NewReader(buf[e.payload-e.offset:])), nil

@@ -62,7 +62,7 @@ type Options struct {
 	Dir      string // made if missing
 	Identity identity.Identity
 	Logger   *slog.Logger
-	// OnFatal is called once when a write or fsync has failed for another
+	// OnFatal is called once when a read, write or fsync has failed for another
 	// reason than want of space, before the caller gets the error; may be nil.
 	OnFatal func(error)
 }
@@ -233,11 +233,13 @@ func (s *Store) appendLocked(body []byte) (offset int64, err error) {
 
 // failLocked makes an error final.
 func (s *Store) failLocked(what string, err error) error {
-	s.err = fmt.Errorf("manifest log in %s failed and accepts nothing more: %s: %w", s.opts.Dir, what, err)
-	if s.opts.OnFatal != nil {
-		s.opts.OnFatal(s.err)
+	err = fmt.Errorf("manifest log in %s failed and accepts nothing more: %s: %w", s.opts.Dir, what, err)
+	if s.err == nil {
+		if s.err = err; s.opts.OnFatal != nil {
+			s.opts.OnFatal(err)
+		}
 	}
-	return s.err
+	return err
 }
 
 func recordHead(magic uint32, body []byte) []byte {
