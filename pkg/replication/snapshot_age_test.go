@@ -2,6 +2,7 @@ package replication
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,9 +14,16 @@ func TestSlowGroupReleasesOldEntriesThatNoFollowerNeeds(t *testing.T) {
 	}{{0, false, false}, {10, true, true}, {90, false, true}, {90, true, false}} {
 		stepped(t, 3, func(t *testing.T, h *hosts) {
 			g := h.lead()
-			h.propose(numbers(0, 100-c.missed)...)
-			g.trans.Hurry()
-			pass(moment)
+			// Without the background loops, nothing brings up a follower that has fallen behind in a burst.
+			replicate := func(values ...string) {
+				for _, v := range values {
+					h.propose(v)
+					pass(time.Millisecond)
+					g.trans.Hurry()
+					pass(moment)
+				}
+			}
+			replicate(numbers(0, 100-c.missed)...)
 			if c.down {
 				h.stop(3)
 			} else if c.missed > 0 {
@@ -26,9 +34,7 @@ func TestSlowGroupReleasesOldEntriesThatNoFollowerNeeds(t *testing.T) {
 			for i := range uint64(70) { // crowds the log
 				must(t, busy.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 200<<10)}))
 			}
-			h.propose("b", "c")
-			g.trans.Hurry()
-			pass(moment)
+			replicate("b", "c")
 			equal(t, len(g.host.dueSnapshots()) == 0, c.kept)
 			must(t, g.Snapshot())
 			first, err := g.store.FirstIndex()

@@ -41,7 +41,7 @@ func TestOnDisk(t *testing.T) {
 	l := mustOpen(t, opts, State{})
 	r := rand.New(rand.NewPCG(testseed.For(t), 3))
 	m := &model{}
-	for range 60 {
+	for len(l.State().Segments) < 6 {
 		b, recs := randomBatch(t, r, 0, 20, 4_000, 1000)
 		if err := l.Append(b, m.append(b, recs, 0).base(), 0); err != nil {
 			t.Fatal(err)
@@ -65,9 +65,6 @@ func TestOnDisk(t *testing.T) {
 	l.Close()
 	l = mustOpen(t, opts, st)
 	check()
-	if len(st.Segments) < 5 {
-		t.Fatalf("%d segments only", len(st.Segments))
-	}
 }
 
 func TestOpenEmptyStateBeginsAnew(t *testing.T) {
