@@ -83,10 +83,23 @@ func (o *operator) decommissionNode(ctx context.Context) error {
 
 // replaceNode loses a machine. The inspection decommissions it, as health suggests.
 func (o *operator) replaceNode(ctx context.Context) error {
-	if err := o.destroy(pick(o.rnd, o.Nodes())); err != nil {
+	lost := pick(o.rnd, o.Nodes())
+	if err := o.destroy(lost); err != nil {
 		return err
 	}
-	return o.startReplacements(ctx, 0)
+	if err := o.startReplacements(ctx, 0); err != nil {
+		return err
+	}
+	return o.await(ctx, func(ctx context.Context) error { // or the inspection finds a healthy cluster, and forgets the loss
+		var nodes []health.Node
+		if err := o.Get(ctx, o.Nodes()[0], "/nodes", &nodes); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Node.Node == lost.ID() && n.Alive }) {
+			return fmt.Errorf("nobody misses %s", lost)
+		}
+		return nil
+	})
 }
 
 func (o *operator) destroy(n torture.Node) error {
