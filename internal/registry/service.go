@@ -49,6 +49,9 @@
 //   - The console has no shared cache for this registry. Each request reads it with the viewer's rights.
 //   - A JSON Schema that is registered here gets another GUID than Confluent's, which an Avro schema with the same text
 //     could have too.
+//
+// Subjects with the same normal form share the text that was registered first, so it is stored without comments. Its
+// layout can still show a user that somebody else has registered the same schema.
 package registry
 
 import (

@@ -18,6 +18,9 @@
 // are not mutated. A mutant is found if a test that reaches it fails twice, or exceeds -timeout or
 // -memory twice. A changing load can cause timeouts, so try those again with -only. The packages of
 // -also first run with all survivors at once, where one can hide another.
+//
+// Of 100 mutants (-n 100 -seed 20271 -kinds negate,boundary,logic,drop, commit f63508e4), 15 survive their package's
+// tests. Ten of those change behaviour (model-labelled).
 package main
 
 import (
