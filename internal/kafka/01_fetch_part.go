@@ -178,7 +178,7 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 		}
 		p.err, p.pending, op.missed[topicPartition{p.topic.name, p.index}] = nil, true, true
 	}
-	if p.leading && p.ahead() && (p.part.Confirm() != nil || p.hasArrived()) {
+	if p.leading && p.ahead() && p.part.Confirm() != nil {
 		p.err, p.divergent = kerr.NotLeaderForPartition, false // the next one may have that
 	}
 	if p.err != nil && p.leading {
@@ -207,12 +207,6 @@ func (p *fetchPart) readable() int64 {
 func (p *fetchPart) ahead() bool {
 	return errors.Is(p.err, kerr.OffsetOutOfRange) && (p.offset > p.offsets.HighWatermark || p.lastEpoch > p.offsets.Epoch) ||
 		p.divergent && p.lastEpoch >= p.offsets.Epoch
-}
-
-// hasArrived reports whether the high watermark has reached the client's offset since it was read.
-func (p *fetchPart) hasArrived() bool {
-	now, _ := p.part.Offsets()
-	return p.offsets.HighWatermark < p.offset && p.offset <= now.HighWatermark
 }
 
 // diverges compares what the client read last with our epochs (KIP-595).

@@ -117,8 +117,7 @@ type Partition interface {
 
 	// Confirm returns nil once a majority of the replicas has confirmed that this one leads
 	// still, and NOT_LEADER_OR_FOLLOWER if it does not. That takes a round trip, and some
-	// seconds at most for a leader that is cut off. Afterwards the offsets include all that
-	// a follower has shown before the call.
+	// seconds at most for a leader that is cut off.
 	Confirm() error
 
 	// OffsetForTimestamp finds the first record whose timestamp is ts or

@@ -167,8 +167,6 @@ type memPartition struct {
 	rungAtOnce atomic.Int32 // watches that found a change
 	searching  atomic.Int32 // searches that wait for the store
 
-	unapplied atomic.Pointer[[]byte] // a committed batch that Confirm waits for
-
 	mu       sync.Mutex
 	batches  []memBatch
 	next     int64
@@ -488,9 +486,6 @@ func (p *memPartition) MaxTimestamp(context.Context) (off, ts int64, epoch int32
 }
 
 func (p *memPartition) Confirm() error {
-	if batch := p.unapplied.Swap(nil); batch != nil {
-		p.add(*batch)
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.outdone {

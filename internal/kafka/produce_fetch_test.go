@@ -353,19 +353,6 @@ func TestFetchDivergence(t *testing.T) {
 	wantCode(t, "the end of a former leader's epoch", end.ErrorCode, kerr.NotLeaderForPartition)
 }
 
-// A client that has read a record from a follower must not be told to go back.
-func TestFetchAheadOfABusyLeaderIsRetried(t *testing.T) {
-	r := newRig(t, nil)
-	r.back.mustCreate("t", 1)
-	r.back.part("t", 0).unapplied.Store(new(testBatch(10)))
-	fetch := func(offset int64) int16 {
-		return ask[*kmsg.FetchResponse](r.dial(), fetchReq("t", [16]byte{}, offset, 0), 12).Topics[0].Partitions[0].ErrorCode
-	}
-	wantCode(t, "before the leader has applied it", fetch(1), kerr.NotLeaderForPartition)
-	wantCode(t, "afterwards", fetch(1), nil)
-	wantCode(t, "beyond the end", fetch(2), kerr.OffsetOutOfRange)
-}
-
 // An unknown topic beside one that can be waited for does not cut the wait
 // short.
 func TestFetchUnknownTopicWaits(t *testing.T) {

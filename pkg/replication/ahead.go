@@ -92,6 +92,7 @@ func (l groupLog) StoreLogs(logs []*raft.Log) (err error) {
 		return err
 	}
 	l.group.owe(logs, 1)
+	l.group.noteCommands(logs)
 	defer func() {
 		if err != nil { // or refused entries would keep the log from getting the file that they need
 			l.group.owe(nil, 0)

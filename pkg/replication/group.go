@@ -96,20 +96,20 @@ type Group struct {
 	// staging counts followers that are being sent segments; snapshots are
 	// rarer meanwhile, and until lingers has passed, so that the log still
 	// reaches back to their manifest.
-	staging     atomic.Int32
-	lingers     atomic.Pointer[time.Time]     // nil: nothing was sent yet
-	pace        atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
-	pursuits    pursuits
-	credits     moveCredits
-	wasVoter    atomic.Bool // saves observeAppend a look at the configuration
-	receiving   receiving
-	wanted      wanted
-	awaited     atomic.Int32 // calls of Snapshot that are under way
-	unapplied   unapplied
-	refusal     refusal
-	applied     atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only
-	lastApplied atomic.Uint64 // the same with any store
-	expiring    uint64        // applied when expireLoop last requested a snapshot; belongs to it
+	staging   atomic.Int32
+	lingers   atomic.Pointer[time.Time]     // nil: nothing was sent yet
+	pace      atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
+	pursuits  pursuits
+	credits   moveCredits
+	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
+	receiving receiving
+	wanted    wanted
+	awaited   atomic.Int32 // calls of Snapshot that are under way
+	unapplied unapplied
+	refusal   refusal
+	applied   atomic.Uint64 // the last entry that the state machine has applied
+	command   atomic.Uint64 // the last command that was stored in the newest term, or 0
+	expiring  uint64        // applied when expireLoop last requested a snapshot; belongs to it
 
 	snapshotAt atomic.Int64 // credits.written at the last snapshot; with StoreBoltDB only
 

@@ -131,7 +131,7 @@ func (g *Group) bringUp(now time.Time) {
 	c := &g.care
 	voters, learners := g.members()
 	lowest := c.last // that a follower has
-	told, tell := true, now.Sub(c.spoke) >= minNudge
+	told, tell := true, now.Sub(c.spoke) >= minNudge && g.tellable(c.commit) == c.commit
 	var commitTerm uint64
 	for id := range both(voters, learners) {
 		if id == g.replica {

@@ -63,8 +63,8 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 	g.trans.SetPacer(g.paceHistory)
 	if s, ok := g.store.(aheadLog); ok {
 		g.ahead.log = s
-		g.trans.SetCommitLimit(g.ahead.durableOf)
 	}
+	g.trans.SetCommitLimit(g.tellable)
 	if err := g.bootstrapOnce(); err != nil {
 		return nil, err
 	}

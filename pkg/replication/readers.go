@@ -129,7 +129,7 @@ func (g *Group) tellCommitToReaders(now time.Time) (all bool) {
 	if !s.Leading {
 		return true
 	}
-	commit, term := g.commitIndex(), uint64(0)
+	commit, term := g.tellable(g.raft.CommitIndex()), uint64(0)
 	all = true
 	for _, id := range g.readers.current(now) {
 		f, _ := g.trans.Follower(id)

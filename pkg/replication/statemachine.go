@@ -78,14 +78,13 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 	f.group.applying.Store(int64(f.group.host.uptime()))
 	responses := f.StateMachine.ApplyBatch(entries)
 	f.group.applying.Store(0)
-	if len(entries) > 0 {
-		f.group.lastApplied.Store(entries[len(entries)-1].Index)
-	}
 	for _, l := range entries {
 		f.group.credits.written.Add(int64(len(l.Data)))
 	}
-	if shared, ok := f.group.store.(sharedStore); ok && len(entries) > 0 {
-		shared.Applied(entries[len(entries)-1].Index)
+	if len(entries) > 0 {
+		if shared, ok := f.group.store.(sharedStore); ok {
+			shared.Applied(entries[len(entries)-1].Index)
+		}
 		f.group.applied.Store(entries[len(entries)-1].Index)
 	}
 	f.group.owe(entries, -1)

@@ -3,11 +3,8 @@ package replication
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // VerifyTerm returns nil once a majority has confirmed that this replica leads,
@@ -24,24 +21,6 @@ func (g *Group) VerifyTerm(term uint64) error {
 	}
 	if now := g.raft.CurrentTerm(); now != term {
 		return fmt.Errorf("%w: the term is %d, not %d", raft.ErrLeadershipLost, now, term)
-	}
-	return nil
-}
-
-// AwaitApplied returns nil once the state machine has all that this leader has committed so far. A
-// follower may apply an entry, and show it to a client, before its leader does. It waits for a second at most.
-func (g *Group) AwaitApplied() error {
-	applied := func() uint64 { return max(g.lastApplied.Load(), g.end.get().index) } // or restored from a snapshot
-	last := g.commitIndex()
-	for entry := new(raft.Log); last > applied(); last-- { // raft keeps its own entries from the state machine
-		if err := g.store.GetLog(last, entry); err != nil || entry.Type == raft.LogCommand {
-			break
-		}
-	}
-	for began := time.Now(); applied() < last; {
-		if time.Since(began) > time.Second || pace.Sleep(g.life, time.Millisecond) != nil {
-			return fmt.Errorf("entry %d is committed, but not applied yet", last)
-		}
 	}
 	return nil
 }

@@ -21,9 +21,6 @@ func append1(client string, n, offset int64) []history.Event {
 	return op(history.Event{Op: history.Produce, Client: client, N: n, Once: strings.HasPrefix(client, "once")}, history.Event{Is: history.OK, Offset: offset})
 }
 
-// unanswered is an append whose producer gets no acknowledgement.
-var unanswered = op(history.Event{Op: history.Produce, Client: "a"}, history.Event{Is: history.Unknown})
-
 func commit(offset int64, reset bool, is history.Outcome) []history.Event {
 	return op(history.Event{Op: history.Commit, Group: "g", Offset: offset, Reset: reset}, history.Event{Is: is})
 }
@@ -164,9 +161,6 @@ func TestCases(t *testing.T) {
 		{"a follower has lost the beginning", sequence(append1("a", 0, 0), read(history.Group, 0, 0, a0), out(history.Follower, 0)), "out-of-range"},
 		{"a follower has deleted the beginning", sequence(append1("a", 0, 0), read(history.Group, 0, 0, a0), deletion(1, history.Unknown), out(history.Follower, 0)), ""},
 		{"a leader does not know of what was committed in its term", sequence(append1("a", 0, 0), read(history.Group, 0, 0, a0), stale(1)), "stale-read"},
-		{"a follower applies a record before its leader", sequence(unanswered, read(history.Follower, 0, 0, a0), stale(1)), ""},
-		{"a leader lacks what a follower has of an earlier term", sequence(unanswered, read(history.Follower, 0, 0, a0), stale(2)), "stale-read"},
-		{"a leader refuses the offset that a follower has reached", sequence(unanswered, read(history.Follower, 0, 0, a0), out(history.Leader, 1)), "out-of-range"},
 		{"a leader does not know of what nobody has read", sequence(append1("a", 0, 0), stale(1)), "stale-read"},
 		{"a leader does not know of what its successor has committed, which nobody has read", sequence(append1("a", 0, 0), stale(1), lead(2)), ""},
 		{"a leader does not know of what its successor has committed", sequence(append1("a", 0, 0), read(history.Group, 0, 0, a0), stale(1), lead(2)), ""},

@@ -84,7 +84,6 @@ func (k key) compare(other key) int {
 type pending struct {
 	history.Event
 	known      int64 // the partition's, then
-	applied    int64
 	startFloor int64
 	toldStart  int64 // log start, by leaders up to the operation's term
 	event      int64 // its number
@@ -147,7 +146,7 @@ func (c *Checker) begin(e history.Event) {
 	op := &pending{Event: e, event: c.report.Events}
 	if e.Topic != "" {
 		p := c.part(e.Topic, e.Partition)
-		op.known, op.applied, op.startFloor = p.known, p.applied, p.startFloor
+		op.known, op.startFloor = p.known, p.startFloor
 		op.toldStart = p.told(op.Term)
 		switch e.Op {
 		case history.Produce:

@@ -29,7 +29,6 @@ type part struct {
 	key
 	begun      int64 // appends
 	known      int64 // all offsets below are committed, somebody knows
-	applied    int64 // the part of known that leaders have shown
 	startFloor int64 // log start is at least that, somebody knows
 	startCeil  int64 // and at most that: nobody asked for more
 	slots      []slot
@@ -150,7 +149,7 @@ func (c *Checker) endProduce(op *pending, e history.Event) {
 	case history.OK:
 		c.report.Records++
 		if c.place(p, op, e.T, e.Offset, history.Record{Client: op.Client, N: op.N}, -1) {
-			p.learn(op, e.Offset+1)
+			p.known = max(p.known, e.Offset+1)
 		}
 	case history.Failed:
 		if r.offset >= 0 {

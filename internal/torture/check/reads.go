@@ -43,7 +43,7 @@ func (c *Checker) endRead(op *pending, e history.Event) {
 		next = run.At + int64(len(run.Records))
 	}
 	if next >= 0 && next <= p.begun {
-		p.learn(op, next)
+		p.known = max(p.known, next)
 	}
 	if op.Via == history.Final {
 		p.covered(op, e, next)
@@ -67,7 +67,7 @@ func (c *Checker) seen(p *part, op *pending, e history.Event) {
 		c.violate("start-too-high", op, e.T, e.Start, "log start is %d, but nobody has deleted records above %d", e.Start, p.startCeil)
 	}
 	if op.Via == history.Follower {
-		p.learn(op, e.High)
+		p.known = max(p.known, e.High)
 		return
 	}
 	const stale = "the leader's high watermark is %d; before it was asked, everything below %d was known to be committed"
@@ -75,7 +75,6 @@ func (c *Checker) seen(p *part, op *pending, e history.Event) {
 	case e.High >= op.known:
 	case op.Via == history.Final:
 		c.violate("lost", op, e.T, e.High, stale, e.High, op.known)
-	case e.High >= op.applied && !p.precedes(e.High, op.Term): // a follower has applied this term's entry first
 	default:
 		p.suspect(max(e.High, 0), op.Term, "stale-read", op, e.T, e.High, stale, e.High, op.known)
 	}
@@ -88,8 +87,7 @@ func (c *Checker) seen(p *part, op *pending, e history.Event) {
 	if op.Term > 0 {
 		p.starts[op.Term] = max(p.starts[op.Term], e.Start)
 	}
-	p.learn(op, e.High)
-	p.startFloor = max(p.startFloor, min(e.Start, p.startCeil))
+	p.known, p.startFloor = max(p.known, e.High), max(p.startFloor, min(e.Start, p.startCeil))
 }
 
 // lowest is the log start that a leader of the operation's term can't be below. A
@@ -99,18 +97,6 @@ func (op *pending) lowest() int64 {
 		return op.startFloor
 	}
 	return op.toldStart
-}
-
-// learn notes that an answer has shown the records below end to be committed.
-func (p *part) learn(op *pending, end int64) {
-	if p.known = max(p.known, end); op.Via != history.Follower {
-		p.applied = max(p.applied, end)
-	}
-}
-
-// precedes reports whether the record at an offset is known to be from before a term.
-func (p *part) precedes(offset, term int64) bool {
-	return offset < int64(len(p.slots)) && p.slots[offset].epoch >= 0 && int64(p.slots[offset].epoch) < term
 }
 
 // suspect notes an answer that only a former leader may give.
@@ -163,7 +149,7 @@ func (c *Checker) judgeTimes(p *part, newest []int64) {
 	for _, q := range p.queries {
 		at, want := q.offset, q.op.Millis
 		if at < 0 { // no record is as new
-			at = min(q.op.applied, int64(len(p.slots)))
+			at = min(q.op.known, int64(len(p.slots)))
 			for at > 0 && p.former(suspicion{Violation{T: q.op.T}, at - 1, q.op.Term}) {
 				at--
 			}
