@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -188,5 +189,12 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	testwait.True(t, "the write's result", func() bool { return len(result) == 1 })
 	if err := <-result; err != nil {
 		t.Error(err)
+	}
+
+	// A replica that applies no more entries may lack what its followers show.
+	before := localPartition{p: p}.Confirm()
+	p.Group().Stop(io.EOF)
+	if after := (localPartition{p: p}).Confirm(); before != nil || after == nil {
+		t.Errorf("the leader's confirmation is %v before its stop, and %v after it", before, after)
 	}
 }

@@ -116,8 +116,8 @@ type Partition interface {
 	Unsettled(epoch int32) bool
 
 	// Confirm returns nil once a majority of the replicas has confirmed that this one leads
-	// still, and NOT_LEADER_OR_FOLLOWER if it does not. That takes a round trip, and some
-	// seconds at most for a leader that is cut off.
+	// still, and NOT_LEADER_OR_FOLLOWER if it does not, or applies no more entries. That takes a
+	// round trip, and some seconds at most for a leader that is cut off.
 	Confirm() error
 
 	// OffsetForTimestamp finds the first record whose timestamp is ts or

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -49,6 +50,14 @@ func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error
 		return nil, fmt.Errorf("make the Kafka client for searches by time: %w", err)
 	}
 	return &admin{kadm.NewClient(client), client, kadm.NewClient(searches)}, nil
+}
+
+// confirmsLeader reports whether a partition's leader has a majority. It asks its followers before it
+// says where an epoch ends that is not older than its own, which can take seconds.
+func (a *admin) confirmsLeader(ctx context.Context, topic string, partition int32) bool {
+	ends, err := a.searches.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: {partition: math.MaxInt32}})
+	end, ok := ends[topic][partition]
+	return err == nil && ok && end.Err == nil
 }
 
 // settled asks a group's coordinator again while there is none: the first group has
