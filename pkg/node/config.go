@@ -340,8 +340,8 @@ type Config struct {
 	// LogRequests logs each request of a Kafka or HTTP client (--log-requests).
 	// Default off.
 	LogRequests bool
-	// OnDiskFailure is called, at least once, when a write or fsync of the data
-	// directory has failed, before anybody else learns of it. A process of
+	// OnDiskFailure is called, at least once, when a write or fsync of the data directory, or
+	// a read of its manifests, has failed, before anybody else learns of it. A process of
 	// which the node is the purpose should end here: an orderly end may wait
 	// for the disk that failed. Default: Run ends with the error.
 	// It is also called when the embedded etcd cannot continue, and then the process ends in any case.

@@ -410,6 +410,23 @@ func TestUnreadableEntry(t *testing.T) {
 	}
 }
 
+func TestCorruptManifestIsReplaced(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		must(t, g.Snapshot())
+		name, end := g.host.manifests.End()
+		f, err := h.fs(1).OpenWrite(name)
+		must(t, err)
+		_, err = f.WriteAt([]byte{0xff}, end-1)
+		must(t, errors.Join(err, f.Close()))
+		_, _, err = g.newestManifest()
+		fails(t, err)
+		pass(wantedEvery)
+		_, _, err = g.newestManifest()
+		must(t, err)
+	})
+}
+
 // TestLeaderMakesUpNoEntry: raft may have read the entry before when a snapshot releases
 // the log, and sends what it is given for the next one. The follower would lack its records.
 func TestLeaderMakesUpNoEntry(t *testing.T) {

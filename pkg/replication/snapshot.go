@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sort"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
 )
 
 var keySnapshotIndex = []byte("SnapshotIndex")
@@ -34,6 +36,15 @@ type recordedSnapshots struct {
 
 func (h *Host) recordedSnapshots(replica uint64, st store, end *snapshotEnd, g *Group) *recordedSnapshots {
 	return &recordedSnapshots{SnapshotStore: h.manifests.Group(replica), stable: st, log: st, end: end, group: g}
+}
+
+// Open asks for a new snapshot in place of a corrupt one.
+func (s *recordedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := s.SnapshotStore.Open(id)
+	if _, corrupt := errors.AsType[*manifest.DamageError](err); corrupt && s.group != nil {
+		s.group.WantSnapshot()
+	}
+	return meta, r, err
 }
 
 func (s *recordedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,

@@ -105,18 +105,13 @@ func TestCorruptionAfterOpen(t *testing.T) {
 }
 
 func TestUnreadableSnapshotEndsTheStore(t *testing.T) {
-	for name, spoil := range map[string]func(vfs.File, int64) error{
-		"cut off": func(f vfs.File, end int64) error { return f.Truncate(end - 1) },
-		"corrupt": func(f vfs.File, end int64) error { _, err := f.WriteVAt([][]byte{{0}}, end-1); return err },
-	} {
-		s, fatal := openOn(t, vfs.NewMem()), 0
-		s.opts.OnFatal = func(error) { fatal++ }
-		put(t, s, 1, 5, []byte("five"))
-		expect.NoError(t, spoil(s.file, s.end))
-		for range 2 {
-			if _, _, err := s.Group(1).Open(s.latest[1].meta.ID); err == nil || fatal != 1 {
-				t.Errorf("%s: got %v, and %d calls of OnFatal", name, err, fatal)
-			}
+	s, fatal := openOn(t, vfs.NewMem()), 0
+	s.opts.OnFatal = func(error) { fatal++ }
+	put(t, s, 1, 5, []byte("five"))
+	expect.NoError(t, s.file.Truncate(s.end-1))
+	for range 2 {
+		if _, _, err := s.Group(1).Open(s.latest[1].meta.ID); err == nil || fatal != 1 {
+			t.Errorf("got %v, and %d calls of OnFatal", err, fatal)
 		}
 	}
 }

@@ -31,8 +31,8 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 }
 
 // Open returns the manifest of the newest snapshot, if it still is the one
-// with this id. One that cannot be read ends the store, because a leader without its
-// manifest would keep a follower from catching up for ever.
+// with this id. A failed read ends the store, because a leader without its manifest would keep
+// a follower from catching up for ever. A corrupt manifest does not: the caller can replace it.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
@@ -44,14 +44,11 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, ErrClosed
 	}
 	buf := make([]byte, e.size)
-	_, err := s.store.file.ReadAt(buf, e.offset)
-	if err == nil {
-		if err = checkRecord(buf); err != nil {
-			err = &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
-		}
-	}
-	if err != nil {
+	if _, err := s.store.file.ReadAt(buf, e.offset); err != nil {
 		return nil, nil, s.store.failLocked(fmt.Sprintf("read snapshot %s of group %d", id, s.group), err)
+	}
+	if err := checkRecord(buf); err != nil {
+		return nil, nil, &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
 	}
 	meta := e.meta
 	return &meta, io.NopCloser(bytes.NewReader(buf[e.payload-e.offset:])), nil
