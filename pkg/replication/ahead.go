@@ -16,7 +16,7 @@ import (
 //
 //   - the state machine, and with it whoever waits for an answer, gets an entry when
 //     it is durable here (fsm.ApplyBatch);
-//   - no commit index leaves the node that is above what is durable here (durableOf);
+//   - no commit index leaves the node that is above what is durable here (durableOf, in Group.tellable);
 //   - entries that change the group, or begin a term, are written before they are sent.
 //
 // docs/adr/0026 has the argument.

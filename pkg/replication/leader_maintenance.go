@@ -131,8 +131,8 @@ func (g *Group) bringUp(now time.Time) {
 	c := &g.care
 	voters, learners := g.members()
 	lowest := c.last // that a follower has
-	told, tell := true, now.Sub(c.spoke) >= minNudge && g.tellable(c.commit) == c.commit
-	var commitTerm uint64
+	told, tell := true, now.Sub(c.spoke) >= minNudge
+	commit, commitTerm := g.tellable(c.commit), uint64(0)
 	for id := range both(voters, learners) {
 		if id == g.replica {
 			continue
@@ -144,13 +144,13 @@ func (g *Group) bringUp(now time.Time) {
 		f, _ := g.trans.Follower(id) // nothing is known before its first answer
 		if f.Commit < c.commit {
 			told = false
-			if f.Match >= c.commit && tell {
+			if f.Commit < commit && f.Match >= commit && tell {
 				if commitTerm == 0 {
-					commitTerm = g.termOf(c.commit)
+					commitTerm = g.termOf(commit)
 				}
 				if commitTerm != 0 {
 					c.spoke = now
-					g.trans.TellCommit(id, c.term, c.commit, commitTerm)
+					g.trans.TellCommit(id, c.term, commit, commitTerm)
 				}
 			}
 		}

@@ -159,6 +159,9 @@ func (g *Group) unfit() bool {
 	if began := g.applying.Load(); g.Stopped() != nil || began != 0 && g.host.uptime()-time.Duration(began) > minStall {
 		return true
 	}
+	if g.cfg.WouldBlock != nil && g.cfg.WouldBlock(g.unapplied.size()) { // it has not tried what blocks its leader
+		return true
+	}
 	voters, _ := g.members()
 	return g.host.reachable(voters, g.replica) < len(voters)/2+1
 }

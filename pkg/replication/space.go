@@ -27,6 +27,12 @@ type unapplied struct {
 	last  uint64 // the newest entry with data
 }
 
+func (u *unapplied) size() int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.bytes
+}
+
 // owe counts entries that are being stored, or with sign -1 those that were applied. Without entries,
 // it forgets all.
 func (g *Group) owe(entries []*raft.Log, sign int64) {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ func TestFollowersApplyNothingBeforeTheirLeader(t *testing.T) {
 		"for a reader":      func(h *hosts) { h.group[2].FollowCommits() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeHosts(t, 3, false, func(t *testing.T, h *hosts) {
+			running(t, 3, func(t *testing.T, h *hosts) {
 				gate := make(chan struct{})
 				g := h.lead(func(c *GroupConfig) {
 					if c.Replica == 10 {
@@ -50,6 +51,28 @@ func TestFollowersApplyNothingBeforeTheirLeader(t *testing.T) {
 	}
 }
 
+func TestFollowerThatWouldBlockRefusesTheLeadership(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		gate := make(chan struct{})
+		defer close(gate)
+		var full atomic.Bool
+		full.Store(true)
+		g := h.lead(func(c *GroupConfig) {
+			if c.Replica == 10 {
+				c.StateMachine = heldList{c.StateMachine.(*list), gate}
+			}
+			c.WouldBlock = func(int64) bool { return c.Replica != 10 && full.Load() }
+		})
+		before := g.Status()
+		g.Propose([]byte("held"), nil)
+		pass(4 * minStall)
+		equal(t, g.Status(), before)
+		full.Store(false)
+		pass(8 * minStall)
+		equal(t, g.Status().Leading, false)
+	})
+}
+
 func TestEntriesThatAreNeverAppliedAreTellable(t *testing.T) {
 	g := new(Group)
 	g.applied.Store(5)
@@ -59,4 +82,13 @@ func TestEntriesThatAreNeverAppliedAreTellable(t *testing.T) {
 	equal(t, g.tellable(7), 5)
 	g.noteCommands([]*raft.Log{{Index: 7, Type: raft.LogNoop}})
 	equal(t, g.tellable(7), 7)
+	g.ahead.log = undurableFrom{index: 7}
+	equal(t, g.tellable(7), 6)
 }
+
+type undurableFrom struct {
+	aheadLog
+	index uint64
+}
+
+func (u undurableFrom) Undurable() uint64 { return u.index }

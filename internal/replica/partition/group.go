@@ -59,6 +59,7 @@ func newGroup(m stateMachine, maxItems int, cfg *Config, logger *slog.Logger) *g
 func (g *group) open(cfg replication.GroupConfig) error {
 	cfg.Replica, cfg.Initial, cfg.Term, cfg.OnHalt = g.cfg.Replica, g.cfg.Initial, g.cfg.Term, g.cfg.OnHalt
 	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.queue.hold
+	cfg.WouldBlock = g.cfg.Segments.Writer.WouldBlock
 	raft, err := g.cfg.Host.OpenGroup(cfg)
 	if err != nil {
 		return err
