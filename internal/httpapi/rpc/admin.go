@@ -52,12 +52,16 @@ func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error
 	return &admin{kadm.NewClient(client), client, kadm.NewClient(searches)}, nil
 }
 
-// confirmsLeader reports whether a partition's leader has a majority. It asks its followers before it
-// says where an epoch ends that is not older than its own, which can take seconds.
-func (a *admin) confirmsLeader(ctx context.Context, topic string, partition int32) bool {
-	ends, err := a.searches.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: {partition: math.MaxInt32}})
-	end, ok := ends[topic][partition]
-	return err == nil && ok && end.Err == nil
+// confirmedEnd returns a partition's end offset, unless its leader may be deposed. It can take seconds.
+func (a *admin) confirmedEnd(ctx context.Context, topic string, partition int32) (end int64, ok bool) {
+	// A leader asks its followers before it answers about an epoch that is not older than its own.
+	epochs, err := a.searches.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: {partition: math.MaxInt32}})
+	if epoch, found := epochs[topic][partition]; err != nil || !found || epoch.Err != nil {
+		return 0, false
+	}
+	ends, _ := a.searches.ListEndOffsets(ctx, topic) // other partitions may fail
+	listed, found := ends.Lookup(topic, partition)
+	return listed.Offset, found && listed.Err == nil
 }
 
 // settled asks a group's coordinator again while there is none: the first group has

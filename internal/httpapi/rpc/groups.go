@@ -161,8 +161,13 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 		return nil, err
 	}
 	for p, offset := range at {
-		if offset > ends[p] {
-			return nil, refuse(connect.CodeOutOfRange, "partition %d ends at %d: offset %d is beyond that", p, ends[p], offset)
+		if offset <= ends[p] {
+			continue
+		}
+		if end, ok := h.g.admin.confirmedEnd(ctx, msg.Topic, p); !ok {
+			return nil, refuse(connect.CodeUnavailable, "topic %s, partition %d: no leader can confirm where it ends; retry", msg.Topic, p)
+		} else if offset > end {
+			return nil, refuse(connect.CodeOutOfRange, "partition %d ends at %d: offset %d is beyond that", p, end, offset)
 		}
 	}
 	if !msg.ValidateOnly {

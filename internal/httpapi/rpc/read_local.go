@@ -83,13 +83,11 @@ func (r *reading) readError(ctx context.Context, p *kmsg.FetchResponseTopicParti
 	if err := kerr.ErrorForCode(p.ErrorCode); !errors.Is(err, kerr.OffsetNotAvailable) {
 		return err
 	}
-	beyondEnd := func() bool {
-		ends, err := r.g.ends(ctx, r.topic, map[int32]int64{p.Partition: from}, v1.Isolation_ISOLATION_UNSPECIFIED)
-		end, known := ends[p.Partition]
-		return err == nil && known && from > end
-	}
-	if beyondEnd() && r.g.admin.confirmsLeader(ctx, r.topic, p.Partition) && beyondEnd() { // a deposed leader's end is stale
-		return kerr.OffsetOutOfRange
+	ends, err := r.g.ends(ctx, r.topic, map[int32]int64{p.Partition: from}, v1.Isolation_ISOLATION_UNSPECIFIED)
+	if end, known := ends[p.Partition]; err == nil && known && from > end {
+		if end, ok := r.g.admin.confirmedEnd(ctx, r.topic, p.Partition); ok && from > end {
+			return kerr.OffsetOutOfRange
+		}
 	}
 	return nil // it is read again
 }

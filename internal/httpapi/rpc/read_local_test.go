@@ -2,6 +2,7 @@ package rpc_test
 
 import (
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,7 +51,15 @@ func TestDeposedLeaderRefusesNoOffset(t *testing.T) {
 		return err == nil && d.Msg.Partitions[0].Leader > 0 && d.Msg.Partitions[0].Leader != leader
 	})
 	produce(t, majority, "t", 0, "b")
-	if _, err := fetch(2); code(err) == connect.CodeOutOfRange {
-		t.Errorf("after the majority has stored offset 1: %v", err)
+	var both sync.WaitGroup
+	both.Go(func() {
+		if _, err := fetch(2); code(err) == connect.CodeOutOfRange {
+			t.Errorf("fetch: %v", err)
+		}
+	})
+	reset := &v1.ResetGroupRequest{Group: "g", Topic: "t", To: &v1.ResetGroupRequest_Offset{Offset: 2}, ValidateOnly: true}
+	if _, err := dial(t, c.Member(follower).Node.HTTPAddr()).ResetGroup(t.Context(), connect.NewRequest(reset)); code(err) == connect.CodeOutOfRange {
+		t.Errorf("reset: %v", err)
 	}
+	both.Wait()
 }
