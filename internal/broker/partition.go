@@ -179,7 +179,11 @@ func (l localPartition) EpochAt(offset int64) int32 { return l.p.EpochAt(offset)
 // Confirm implements kafka.Partition.
 func (l localPartition) Confirm() error {
 	o, leading := l.p.Offsets()
-	if !leading || l.p.Group().Stopped() != nil || l.p.VerifyTerm(uint64(o.Epoch)) != nil {
+	if !leading || l.p.VerifyTerm(uint64(o.Epoch)) != nil {
+		return kerr.NotLeaderForPartition
+	}
+	// A stopped leader may lack what its followers show. Once it has stalled, none of them can take over.
+	if g := l.p.Group(); g.Stopped() != nil && !g.Stalled() {
 		return kerr.NotLeaderForPartition
 	}
 	return nil

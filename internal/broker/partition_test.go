@@ -197,4 +197,5 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	if after := (localPartition{p: p}).Confirm(); before != nil || after == nil {
 		t.Errorf("the leader's confirmation is %v before its stop, and %v after it", before, after)
 	}
+	testwait.True(t, "a leader without a successor to confirm again", func() bool { return localPartition{p: p}.Confirm() == nil })
 }

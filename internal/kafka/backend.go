@@ -116,7 +116,7 @@ type Partition interface {
 	Unsettled(epoch int32) bool
 
 	// Confirm returns nil once a majority of the replicas has confirmed that this one leads
-	// still, and NOT_LEADER_OR_FOLLOWER if it does not, or applies no more entries. That takes a
+	// still, and NOT_LEADER_OR_FOLLOWER if it does not, or is about to be replaced. That takes a
 	// round trip, and some seconds at most for a leader that is cut off.
 	Confirm() error
 
