@@ -424,6 +424,8 @@ func TestCorruptManifestIsReplaced(t *testing.T) {
 		pass(wantedEvery)
 		_, _, err = g.newestManifest()
 		must(t, err)
+		h.stop(1)
+		h.start(1) // which a corrupt record in the middle of the file would prevent
 	})
 }
 

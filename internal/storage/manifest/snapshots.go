@@ -48,6 +48,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, s.store.failLocked(fmt.Sprintf("read snapshot %s of group %d", id, s.group), err)
 	}
 	if err := checkRecord(buf); err != nil {
+		s.store.corruptGroup, s.store.corruptAt = s.group, e.offset
 		return nil, nil, &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
 	}
 	meta := e.meta

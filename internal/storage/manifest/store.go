@@ -81,6 +81,11 @@ type Store struct {
 	err        error // set by a failed write, or by Close: nothing more is accepted
 	old        bool  // the file is of the first version
 
+	// A corrupt record that Snapshots.Open has met, if corruptAt is not 0. It would fail the next start, so
+	// the file is rewritten once the record is replaced.
+	corruptGroup uint64
+	corruptAt    int64
+
 	queueMu sync.Mutex // taken alone
 	queue   []*pending
 	leading bool // somebody writes, or gathers
@@ -250,7 +255,8 @@ func recordHead(magic uint32, body []byte) []byte {
 }
 
 func (s *Store) rewriteIfWorthLocked() error {
-	if s.end < max(rewriteFloor, s.rewriteAt) || s.end < 2*s.live {
+	healed := s.corruptAt != 0 && s.latest[s.corruptGroup].offset != s.corruptAt
+	if !healed && (s.end < max(rewriteFloor, s.rewriteAt) || s.end < 2*s.live) {
 		return nil
 	}
 	err := s.rewriteLocked()
@@ -307,7 +313,7 @@ func (s *Store) rewriteTo(generation uint64) (named bool, err error) {
 	}
 	old := s.file
 	s.file, s.latest, s.end = f, latest, end
-	s.live = 0
+	s.live, s.corruptAt = 0, 0
 	for _, e := range latest {
 		s.live += e.size
 	}
