@@ -41,7 +41,8 @@ type GroupConfig struct {
 	// ended, and nothing more is proposed until release is called.
 	Hold func(ctx context.Context) (release func())
 	// WouldBlock, if set, reports whether the state machine could not apply so many bytes of entries
-	// now. A replica that could not apply its log refuses the leadership. It must not block itself.
+	// now. A replica that could not apply its log refuses a transfer of the leadership. It must not block
+	// itself, and is called only with Config.Space.
 	WouldBlock func(bytes int64) bool
 	// Weight, if set, returns for how many state machines the group stands. Its log grows to
 	// so many times Config.SnapshotBytes before a snapshot, while the shared log has room.

@@ -159,11 +159,15 @@ func (g *Group) unfit() bool {
 	if began := g.applying.Load(); g.Stopped() != nil || began != 0 && g.host.uptime()-time.Duration(began) > minStall {
 		return true
 	}
-	if g.cfg.WouldBlock != nil && g.cfg.WouldBlock(g.unapplied.size()) { // it has not tried what blocks its leader
-		return true
-	}
 	voters, _ := g.members()
 	return g.host.reachable(voters, g.replica) < len(voters)/2+1
+}
+
+// wouldBlock reports whether the replica could not apply its log. A follower has not tried the entry that
+// blocks its leader (tellable). As a successor it would serve nothing, whereas that leader serves reads.
+func (g *Group) wouldBlock() bool {
+	bytes := g.unapplied.size()
+	return bytes > 0 && g.cfg.WouldBlock != nil && g.cfg.WouldBlock(bytes)
 }
 
 // yields says that any other voter is a better candidate now. After a stall that lasts for
@@ -196,7 +200,7 @@ func (g *Group) admits(cmd any) bool {
 		}
 		g.stable.expect(g.raft.CurrentTerm() + 1)
 		s := g.recentStalls()
-		fit := !g.unfit() && (s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
+		fit := !g.unfit() && !g.wouldBlock() && (s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
 		if _, leader := g.raft.LeaderWithID(); fit && leader != "" && g.raft.State() == raft.Candidate {
 			// It lost an election that TimeoutNow began. Raft leaves it a candidate for the rest of
 			// that term, and a candidate does not campaign again on this request.

@@ -61,8 +61,10 @@ func TestFollowerThatWouldBlockRefusesTheLeadership(t *testing.T) {
 			if c.Replica == 10 {
 				c.StateMachine = heldList{c.StateMachine.(*list), gate}
 			}
-			c.WouldBlock = func(int64) bool { return c.Replica != 10 && full.Load() }
+			c.WouldBlock = func(bytes int64) bool { return bytes == 4 && full.Load() }
 		})
+		h.group[2].unapplied.bytes, h.group[3].unapplied.bytes = 4, 4
+		equal(t, h.group[2].yields(), false) // elections go by the logs
 		before := g.Status()
 		g.Propose([]byte("held"), nil)
 		pass(4 * minStall)

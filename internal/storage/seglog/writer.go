@@ -192,15 +192,15 @@ func (w *Writer) Stats() WriterStats {
 // Waits counts the Appends that have waited for the disk so far.
 func (w *Writer) Waits() uint64 { return w.tails.waits.Load() }
 
-// WouldBlock reports whether Appends of so many bytes may wait until the disk has space again. Half
-// of the memory is taken as a margin for other logs.
+// WouldBlock reports whether Appends of so many bytes may wait until the disk has space again. An
+// eighth of the memory is taken as a margin for other logs.
 func (w *Writer) WouldBlock(bytes int64) bool {
 	if !w.full.Load() {
 		return false
 	}
 	w.tails.mu.Lock()
 	defer w.tails.mu.Unlock()
-	return w.tails.pinned+bytes > w.tails.budget/2
+	return w.tails.pinned+bytes > w.tails.budget/8*7
 }
 
 // enqueue has a log written soon: its full chunks, or all it has.
