@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -145,7 +146,11 @@ func NewLiveness(net *raftnet.Net) *Liveness {
 	return &Liveness{
 		turns: make(map[int32]*echoTurn), asked: make(map[int32]chan struct{}), lastLoss: net.LastLoss, delay: net.Delay,
 		call: func(ctx context.Context, node int32) error {
+			asked := time.Now()
 			_, err := net.Call(ctx, node, raftnet.Control, kindEcho, nil)
+			if pong, _ := net.LastPong(node); pong.After(asked) || errors.Is(err, raftnet.ErrNoHandler) {
+				return nil // these show as well as an echo that the node is there
+			}
 			return err
 		},
 	}
