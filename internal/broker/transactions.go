@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
-	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -125,17 +125,18 @@ func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, co
 }
 
 // ListTransactions implements kafka.Transactions.
-func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) (map[string]txn.State, error) {
+func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, error) {
 	var mu sync.Mutex
-	all := make(map[string]txn.State)
-	return all, b.eachCoordinator(func(_ int32, c *transactions.Coordinator) error {
-		found, err := c.List(ctx, match)
+	var parts [][]txn.Summary
+	err := b.eachCoordinator(func(_ int32, c *transactions.Coordinator) error {
+		found, err := c.Summarize(ctx, match)
 		if mu.Lock(); err == nil {
-			maps.Copy(all, found)
+			parts = append(parts, found)
 		}
 		mu.Unlock()
 		return err
 	})
+	return slices.Concat(parts...), err
 }
 
 // HoldCommits implements kafka.Transactions.

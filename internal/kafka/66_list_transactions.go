@@ -2,9 +2,9 @@ package kafka
 
 import (
 	"context"
-	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -83,11 +83,13 @@ func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTr
 		return (len(req.StateFilters) == 0 || phases[t.Phase]) && (len(req.ProducerIDFilters) == 0 || listed) &&
 			(req.DurationFilterMillis < 0 || now-t.Started > req.DurationFilterMillis)
 	})
-	for _, id := range slices.Sorted(maps.Keys(found)) {
-		if named(id) && x.sees(x.api.rule.transaction, auth.TransactionalID(id)) {
-			resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
-				TransactionalID: id, ProducerID: found[id].Producer.ID, TransactionState: found[id].Phase.String()})
-		}
+	found = slices.DeleteFunc(found, func(t txn.Summary) bool {
+		return !named(t.ID) || !x.sees(x.api.rule.transaction, auth.TransactionalID(t.ID))
+	})
+	slices.SortFunc(found, func(a, b txn.Summary) int { return strings.Compare(a.ID, b.ID) })
+	resp.TransactionStates = make([]kmsg.ListTransactionsResponseTransactionState, len(found))
+	for i, t := range found {
+		resp.TransactionStates[i] = kmsg.ListTransactionsResponseTransactionState{TransactionalID: t.ID, ProducerID: t.ProducerID, TransactionState: t.Phase.String()}
 	}
 	return err
 }

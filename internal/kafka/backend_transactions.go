@@ -33,7 +33,7 @@ type Transactions interface {
 	AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error
 
 	// These concern all coordinators on this node.
-	ListTransactions(ctx context.Context, match func(txn.State) bool) (map[string]txn.State, error)
+	ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, error)
 	HoldCommits(ctx context.Context, h txn.Hold) ([]txn.Quiet, error)
 
 	// HoldCompaction concerns the replicas on this node, and answers for those that lead.

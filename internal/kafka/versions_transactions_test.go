@@ -45,10 +45,13 @@ func (fencing) CommitInTransaction(_ context.Context, _ Transactor, _ GroupClien
 	done(nil, kerr.TransactionAbortable)
 }
 
-func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (map[string]txn.State, error) {
-	all := map[string]txn.State{"tx": ongoing, "txt": ongoing, "idle": {Phase: txn.Empty}}
-	maps.DeleteFunc(all, func(_ string, s txn.State) bool { return !match(s) })
-	return all, nil
+func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (found []txn.Summary, _ error) {
+	for id, s := range map[string]txn.State{"tx": ongoing, "txt": ongoing, "idle": {Phase: txn.Empty}} {
+		if match(s) {
+			found = append(found, txn.Summary{ID: id, ProducerID: s.Producer.ID, Phase: s.Phase})
+		}
+	}
+	return found, nil
 }
 
 // since is a code from a version on, and another before it.

@@ -203,18 +203,35 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (txn.State, error
 
 // List returns the states that match, by id. match must be quick.
 func (c *Coordinator) List(ctx context.Context, match func(txn.State) bool) (map[string]txn.State, error) {
+	found := make(map[string]txn.State)
+	return found, c.each(ctx, func(id string, s txn.State) {
+		if match(s) {
+			found[id] = s
+		}
+	})
+}
+
+// Summarize is List for a result that may be large.
+func (c *Coordinator) Summarize(ctx context.Context, match func(txn.State) bool) (found []txn.Summary, err error) {
+	err = c.each(ctx, func(id string, s txn.State) {
+		if match(s) {
+			found = append(found, txn.Summary{ID: id, ProducerID: s.Producer.ID, Phase: s.Phase})
+		}
+	})
+	return found, err
+}
+
+// each visits all ids. What it has shown holds only if it returns nil.
+func (c *Coordinator) each(ctx context.Context, visit func(id string, s txn.State)) error {
 	s, err := c.serving(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	found := make(map[string]txn.State)
 	s.mu.Lock()
 	for id, e := range s.ids {
-		if match(e.State) {
-			found[id] = e.State
-		}
+		visit(id, e.State)
 	}
 	last := s.last
 	s.mu.Unlock()
-	return found, s.confirm(ctx, last)
+	return s.confirm(ctx, last)
 }

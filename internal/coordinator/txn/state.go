@@ -57,6 +57,13 @@ func (p Partition) compare(q Partition) int {
 	return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.TopicID, q.TopicID), cmp.Compare(p.Index, q.Index))
 }
 
+// Summary is what a listing shows of a transactional id. It is small, because a listing can have them all.
+type Summary struct {
+	ID         string
+	ProducerID int64
+	Phase      Phase
+}
+
 // State is all that is stored about a transactional id. Transitions return a new one, and never
 // change Partitions in place.
 type State struct {
