@@ -92,6 +92,9 @@ func TestOutdatedReports(t *testing.T) {
 				}
 				s.within(healLimit, nil, s.agreed)
 			}
+			if s.open[2].raft.State() == raft.Candidate {
+				term++ // it has lost the first election, and needs a term to become a follower (stand)
+			}
 			s.stop(1)
 			s.within(healLimit, nil, s.led)
 			if got := s.open[2].Status().Term; got != term+1 {
