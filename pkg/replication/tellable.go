@@ -12,7 +12,7 @@ func (g *Group) tellable(commit uint64) uint64 {
 	return g.ahead.durableOf(commit)
 }
 
-// noteCommands must see entries before they can be committed.
+// noteCommands records the newest command for tellable. It must see entries before they can be committed.
 func (g *Group) noteCommands(entries []*raft.Log) {
 	for _, l := range entries {
 		if l.Type == raft.LogCommand {

@@ -149,7 +149,7 @@ func NewLiveness(net *raftnet.Net) *Liveness {
 			asked := time.Now()
 			_, err := net.Call(ctx, node, raftnet.Control, kindEcho, nil)
 			if pong, _ := net.LastPong(node); pong.After(asked) || errors.Is(err, raftnet.ErrNoHandler) {
-				return nil // these show as well as an echo that the node is there
+				return nil // a new pong or a refusal also proves that the node is up
 			}
 			return err
 		},
