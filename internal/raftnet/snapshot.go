@@ -12,7 +12,7 @@ import (
 
 // installTimeout bounds the request itself, after staging: the receiver only
 // stores a manifest and opens what was staged.
-const installTimeout = 5 * time.Minute
+const installTimeout = 2 * time.Minute
 
 // maxManifest leaves room for the configuration in the same frame.
 const maxManifest = MaxPayload - 1<<20

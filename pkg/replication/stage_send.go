@@ -60,7 +60,7 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	}
 	metrics.sending.Inc()
 	g.staging.Add(1)
-	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer)}
+	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer), active: time.Now()}
 	last, err := s.rounds(ctx)
 	linger := time.Duration(0)
 	switch {
@@ -72,6 +72,9 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 		err, linger = raftnet.ErrSuperseded, stageLinger
 	}
 	s.uneased()
+	if linger == 0 && ctx.Err() == nil {
+		s.noteResult(err)
+	}
 	if err == nil || linger > 0 {
 		g.pursuits.suspend(peer, s.pursuit)
 		until := time.Now().Add(stageLinger)
@@ -92,6 +95,7 @@ type stageSender struct {
 
 	throttle *pace.Limiter // of the node, or faster
 	sent     int64         // bytes, in all rounds
+	active   time.Time     // of the last fetch, or of the start
 	pursuit
 }
 
@@ -253,7 +257,7 @@ func (r *round) read(file, off int64, n int, charged int64) ([]byte, error) {
 		}
 		return nil, err
 	}
-	s.sent += int64(n)
+	s.sent, s.active = s.sent+int64(n), time.Now()
 	s.g.host.stageMetrics.sent.Add(float64(n))
 	r.tell(time.Now())
 	return buf, nil
