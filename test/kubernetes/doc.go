@@ -2,7 +2,7 @@
 // tag kubernetes.
 //
 // Each scenario installs the chart under the restricted Pod Security profile, and CoreDNS caches
-// for 30 s. Together they take 11 minutes on two cores. make test-kubernetes RUN=NAME runs one:
+// for 30 s. Together they take 11 to 14 minutes on two cores. make test-kubernetes RUN=NAME runs one:
 //
 //	Template      Apply the output of helm template twice.
 //	Update        Change the image, and roll back.

@@ -19,10 +19,16 @@ import (
 // and would serve nothing, so the leader stays.
 func TestRecordsStayReadableWhileNoReplicaCanApply(t *testing.T) {
 	t.Parallel()
+	t.Run("default reserve", func(t *testing.T) { readWhileNoReplicaCanApply(t, 0) })
+	t.Run("no reserve", func(t *testing.T) { readWhileNoReplicaCanApply(t, -1) })
+}
+
+func readWhileNoReplicaCanApply(t *testing.T, minFreeDisk int64) {
+	t.Parallel()
 	var full atomic.Bool
 	defer full.Store(false)
 	c := Start(t, 3, func(cfg *node.Config) {
-		cfg.MemoryLimit, cfg.MinFreeDisk = 128<<20, -1
+		cfg.MemoryLimit, cfg.MinFreeDisk = 128<<20, minFreeDisk
 		cfg.FS = vfs.NewFail(vfs.OS, func(op vfs.Op, name string) error {
 			if op == vfs.OpWrite && full.Load() && strings.Contains(name, "/partitions/") {
 				return syscall.ENOSPC
