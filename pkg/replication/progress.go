@@ -29,8 +29,6 @@ type fitness struct {
 	stalls   atomic.Pointer[stalls]
 	stalled  atomic.Bool // it leads, and its entries make no progress
 	stopped  atomic.Pointer[error]
-
-	failedSends failedSends
 }
 
 // stalls are the leaderships that a replica has given up lately.
@@ -114,7 +112,7 @@ func (h *Host) checkProgress(g *Group, now time.Time) {
 			}
 		})
 	case len(successors) >= len(voters)/2+1:
-		g.noteStall(now)
+		g.stalls.Store(&stalls{min(g.recentStalls().count+1, maxDoublings), now})
 		g.alter(func() {
 			g.log.Warn("stepping down: entries are not committed", "for", waited)
 			_ = g.becomeFollower(g.raft.CurrentTerm() + 1) // fails only when the group closes
@@ -144,10 +142,6 @@ func (g *Group) successors() (ids []uint64) {
 		}
 	}
 	return ids
-}
-
-func (g *Group) noteStall(now time.Time) {
-	g.stalls.Store(&stalls{min(g.recentStalls().count+1, maxDoublings), now})
 }
 
 func (g *Group) recentStalls() stalls {

@@ -48,6 +48,8 @@
 // When more than half of a file is superseded it is written anew: live records
 // to a temporary file, fsync, rename to the next generation, fsync of the
 // directory, removal of the old one. Open takes the newest generation.
+// A corrupt record would fail the next start, so the file is also rewritten once
+// all such records are superseded.
 //
 // # Non-obvious
 //

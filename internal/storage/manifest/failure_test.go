@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"slices"
@@ -101,6 +102,21 @@ func TestCorruptionAfterOpen(t *testing.T) {
 		corrupt := new(DamageError)
 		expect.That(errors.As(err, &corrupt)).Is(t, true)
 		expect.That(name, corrupt.File).Is(t, fuzzFile, fuzzFile)
+	}
+}
+
+func TestRewriteWaitsUntilAllCorruptRecordsAreReplaced(t *testing.T) {
+	s := openOn(t, vfs.NewMem())
+	for group := range uint64(3) {
+		put(t, s, group+1, 1, make([]byte, 100))
+	}
+	expect.That(s.file.WriteAt(bytes.Repeat([]byte("?"), 64), s.latest[2].offset-32)).Is(t, 64, nil)
+	_, _, err := s.Group(2).Open("1-1")
+	expect.That(errors.As(err, new(*DamageError))).Is(t, true)
+	before := s.generation
+	for i, step := range []struct{ group, rewrites uint64 }{{3, 0}, {2, 0}, {3, 0}, {1, 1}, {1, 1}, {2, 1}} {
+		put(t, s, step.group, uint64(i+2), []byte("new"))
+		expect.That(i, s.generation-before).Is(t, i, step.rewrites)
 	}
 }
 

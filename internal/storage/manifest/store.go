@@ -254,9 +254,24 @@ func recordHead(magic uint32, body []byte) []byte {
 	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(body, castagnoli))
 }
 
+// healedLocked reports whether a corrupt record has been replaced, and no live one is corrupt. One bad
+// sector can cover several records, so it notes the next one that it finds.
+func (s *Store) healedLocked() bool {
+	if s.corruptAt == 0 || s.latest[s.corruptGroup].offset == s.corruptAt {
+		return false
+	}
+	for group, e := range s.latest {
+		buf := make([]byte, e.size)
+		if _, err := s.file.ReadAt(buf, e.offset); err != nil || checkRecord(buf) != nil {
+			s.corruptGroup, s.corruptAt = group, e.offset
+			return false
+		}
+	}
+	return true
+}
+
 func (s *Store) rewriteIfWorthLocked() error {
-	healed := s.corruptAt != 0 && s.latest[s.corruptGroup].offset != s.corruptAt
-	if !healed && (s.end < max(rewriteFloor, s.rewriteAt) || s.end < 2*s.live) {
+	if s.end < s.rewriteAt || s.end < max(rewriteFloor, 2*s.live) && !s.healedLocked() {
 		return nil
 	}
 	err := s.rewriteLocked()
