@@ -60,7 +60,8 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	}
 	metrics.sending.Inc()
 	g.staging.Add(1)
-	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer), active: time.Now()}
+	began := time.Now()
+	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer), active: began}
 	last, err := s.rounds(ctx)
 	linger := time.Duration(0)
 	switch {
@@ -73,7 +74,7 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	}
 	s.uneased()
 	if linger == 0 && ctx.Err() == nil {
-		s.noteResult(err)
+		s.noteResult(began, err)
 	}
 	if err == nil || linger > 0 {
 		g.pursuits.suspend(peer, s.pursuit)

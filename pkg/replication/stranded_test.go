@@ -3,6 +3,8 @@ package replication
 import (
 	"context"
 	"errors"
+	"fmt"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -11,7 +13,7 @@ import (
 type fickle struct {
 	filed
 	cannotSend bool
-	stage      func(context.Context) error
+	stage      func(context.Context, Fetch) error
 }
 
 func (f *fickle) Source(manifest []byte) (Source, error) {
@@ -23,7 +25,7 @@ func (f *fickle) Source(manifest []byte) (Source, error) {
 
 func (f *fickle) Stage(ctx context.Context, manifest []byte, fetch Fetch, progress func(done, total int64)) error {
 	if f.stage != nil {
-		if err := f.stage(ctx); err != nil {
+		if err := f.stage(ctx, fetch); err != nil {
 			return err
 		}
 	}
@@ -52,7 +54,7 @@ func (h *hosts) strand(leader, follower *fickle) *Group {
 func TestLeaderThatCannotSendSnapshotsHandsOver(t *testing.T) {
 	running(t, 3, func(t *testing.T, h *hosts) {
 		g := h.strand(&fickle{cannotSend: true}, new(fickle))
-		pass(minStranded - time.Second)
+		pass(strandedAfter - time.Second)
 		equal(t, g.Status(), Status{10, 2, true})
 		for i := 0; g.Status().Leading && i < 70; i++ {
 			pass(time.Second)
@@ -60,13 +62,26 @@ func TestLeaderThatCannotSendSnapshotsHandsOver(t *testing.T) {
 		pass(10 * time.Second)
 		equal(t, h.group[2].Status().Leading, true)
 		equal(t, h.group[3].AppliedIndex(), h.group[2].LastIndex())
-		equal(t, h.group[2].Transfer(10), ErrNotElected)
+		equal(t, tuple(h.group[2].Transfer(10), g.recentStalls().count), tuple(ErrNotElected, 0))
+		pass(strandedTurn)
+		must(t, h.group[2].Transfer(10))
 	})
+}
+
+// fetchFor fetches a little each second.
+func fetchFor(d time.Duration, fetch Fetch) error {
+	for range d / time.Second {
+		if _, err := fetch(0, make([]byte, 80), 0); err != nil {
+			return err
+		}
+		time.Sleep(time.Second)
+	}
+	return nil
 }
 
 func TestHangingTransferCountsFromItsLastProgress(t *testing.T) {
 	running(t, 3, func(t *testing.T, h *hosts) {
-		g := h.strand(new(fickle), &fickle{stage: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }})
+		g := h.strand(new(fickle), &fickle{stage: func(ctx context.Context, _ Fetch) error { <-ctx.Done(); return ctx.Err() }})
 		pass(stageIdle - time.Second)
 		equal(t, g.Status(), Status{10, 2, true})
 		pass(20 * time.Second)
@@ -74,41 +89,49 @@ func TestHangingTransferCountsFromItsLastProgress(t *testing.T) {
 	})
 }
 
-func TestFaultOfTheFollowerSeldomMovesTheLeadership(t *testing.T) {
-	broken := func() *fickle {
-		return &fickle{stage: func(context.Context) error { return errors.New("cannot stage") }}
-	}
-	t.Run("any fault", func(t *testing.T) {
-		running(t, 3, func(t *testing.T, h *hosts) {
-			g := h.strand(new(fickle), broken())
-			pass(30 * time.Minute)
-			moves := g.Status().Term - 2
-			if moves < 2 || moves > 10 {
-				t.Errorf("the leadership moved %d times", moves)
-			}
+func TestLeaderStaysUnlessAnotherMayDoBetter(t *testing.T) {
+	for name, stage := range map[string]func(Fetch) error{
+		"full disk":    func(Fetch) error { return fmt.Errorf("write: %w", syscall.ENOSPC) },
+		"interruption": func(fetch Fetch) error { return errors.Join(fetchFor(70*time.Second, fetch), errors.New("reset")) },
+		"slow success": func(Fetch) error { time.Sleep(90 * time.Second); return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			running(t, 3, func(t *testing.T, h *hosts) {
+				g := h.strand(new(fickle), &fickle{stage: func(_ context.Context, fetch Fetch) error { return stage(fetch) }})
+				pass(5 * strandedAfter)
+				equal(t, g.Status(), Status{10, 2, true})
+			})
 		})
-	})
-	t.Run("full disk", func(t *testing.T) {
+	}
+	t.Run("follower stops", func(t *testing.T) {
 		running(t, 3, func(t *testing.T, h *hosts) {
-			tune := h.tune
-			h.tune = func(c *Config) { tune(c); c.Space = criticalSpace{} }
-			h.stop(1)
-			h.start(1)
-			g := h.strand(new(fickle), broken())
-			pass(5 * minStranded)
+			g := h.strand(new(fickle), &fickle{stage: func(ctx context.Context, _ Fetch) error { <-ctx.Done(); return ctx.Err() }})
+			pass(strandedAfter + 10*time.Second)
+			h.stop(3)
+			pass(strandedAfter)
 			equal(t, g.Status(), Status{10, 2, true})
 		})
 	})
 }
 
+func TestFaultOfTheFollowerMovesTheLeadershipOncePerReplica(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		g := h.strand(new(fickle), &fickle{stage: func(context.Context, Fetch) error { return errors.New("cannot stage") }})
+		pass(strandedPause / 2)
+		equal(t, g.Status(), Status{10, 4, true})
+	})
+}
+
 func TestFailedSendsCountInARow(t *testing.T) {
 	var f failedSends
-	start := time.Now()
+	start, term := time.Now(), uint64(1)
 	fail := func(peer uint64, at time.Duration) time.Duration {
-		return f.note(peer, start.Add(at-time.Second), start.Add(at))
+		return f.note(peer, term, start.Add(at-time.Second), start.Add(at))
 	}
 	equal(t, tuple(fail(1, 0), fail(1, time.Minute), fail(2, time.Minute)), "[1s 1m1s 1s]")
 	f.forget(1)
 	equal(t, tuple(fail(1, 2*time.Minute), fail(2, 2*time.Minute)), "[1s 1m1s]")
 	equal(t, tuple(fail(1, 3*time.Minute+strandedGap), len(f.byPeer)), "[1s 1]")
+	term++
+	equal(t, fail(1, 4*time.Minute+strandedGap), time.Second)
 }

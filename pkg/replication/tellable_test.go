@@ -65,6 +65,7 @@ func TestFollowerThatWouldBlockRefusesTheLeadership(t *testing.T) {
 		})
 		h.group[2].unapplied.bytes, h.group[3].unapplied.bytes = 4, 4
 		equal(t, h.group[2].yields(), false) // elections go by the logs
+		equal(t, (&Group{cfg: GroupConfig{WouldBlock: func(int64) bool { return true }}}).wouldBlock(), false) // nothing to apply
 		before := g.Status()
 		g.Propose([]byte("held"), nil)
 		pass(4 * minStall)
