@@ -104,6 +104,7 @@ type Group struct {
 	lingers   atomic.Pointer[time.Time]     // nil: nothing was sent yet
 	pace      atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
 	pursuits  pursuits
+	sends     snapshotSends
 	credits   moveCredits
 	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving

@@ -29,8 +29,6 @@ type fitness struct {
 	stalls   atomic.Pointer[stalls]
 	stalled  atomic.Bool // it leads, and its entries make no progress
 	stopped  atomic.Pointer[error]
-
-	failedSends failedSends
 }
 
 // stalls are the leaderships that a replica has given up lately.
@@ -202,8 +200,7 @@ func (g *Group) admits(cmd any) bool {
 		}
 		g.stable.expect(g.raft.CurrentTerm() + 1)
 		s := g.recentStalls()
-		fit := !g.unfit() && !g.wouldBlock() && !g.failedSends.gaveUpWithin(strandedTurn) &&
-			(s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
+		fit := !g.unfit() && !g.wouldBlock() && (s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
 		if _, leader := g.raft.LeaderWithID(); fit && leader != "" && g.raft.State() == raft.Candidate {
 			// It lost an election that TimeoutNow began. Raft leaves it a candidate for the rest of
 			// that term, and a candidate does not campaign again on this request.

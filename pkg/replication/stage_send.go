@@ -50,6 +50,8 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	if !ok {
 		return fmt.Errorf("replica %d is on no known node", peer)
 	}
+	g.sends.running.Add(1)
+	defer g.sends.running.Add(-1)
 	place := stagePlace{g.replica, peer}
 	metrics := g.host.stageMetrics
 	metrics.waiting.Inc()
@@ -61,7 +63,7 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	metrics.sending.Inc()
 	g.staging.Add(1)
 	began := time.Now()
-	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer), active: began}
+	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer)}
 	last, err := s.rounds(ctx)
 	linger := time.Duration(0)
 	switch {
@@ -96,7 +98,7 @@ type stageSender struct {
 
 	throttle *pace.Limiter // of the node, or faster
 	sent     int64         // bytes, in all rounds
-	active   time.Time     // of the last fetch, or of the start
+	fetched  time.Time     // when the follower last did
 	pursuit
 }
 
@@ -258,7 +260,7 @@ func (r *round) read(file, off int64, n int, charged int64) ([]byte, error) {
 		}
 		return nil, err
 	}
-	s.sent, s.active = s.sent+int64(n), time.Now()
+	s.sent, s.fetched = s.sent+int64(n), time.Now()
 	s.g.host.stageMetrics.sent.Add(float64(n))
 	r.tell(time.Now())
 	return buf, nil

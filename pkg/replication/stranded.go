@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -8,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 // A follower is stranded while every attempt to send it a snapshot fails. The leader cannot tell whose
@@ -16,8 +20,6 @@ import (
 const (
 	// strandedAfter is how long a leader tries before it transfers the leadership.
 	strandedAfter = time.Minute
-	// strandedTurn is how long it then refuses to take the leadership back.
-	strandedTurn = 10 * time.Minute
 	// strandedPause separates such transfers by one replica, because the fault may be the follower's.
 	strandedPause = time.Hour
 	// strandedGap separates failures that are not in a row. It exceeds a timeout plus raft's pause.
@@ -26,9 +28,10 @@ const (
 	steadyFetching = 10 * time.Second
 )
 
-// failedSends holds each follower's failed snapshot transfers in a row.
-type failedSends struct {
-	gaveUp atomic.Pointer[time.Time] // when they last cost this replica the leadership
+// snapshotSends tracks a leader's snapshot transfers, and each follower's failed ones in a row.
+type snapshotSends struct {
+	running atomic.Int32              // including those that wait for a place
+	gaveUp  atomic.Pointer[time.Time] // when failures last cost this replica the leadership
 
 	mu     sync.Mutex
 	byPeer map[uint64]failureRun
@@ -39,51 +42,49 @@ type failureRun struct {
 	since, last time.Time
 }
 
-// note adds a failed attempt that last made progress at active. It returns for how long the attempts have failed.
-func (f *failedSends) note(peer, term uint64, active, now time.Time) time.Duration {
+// note adds a failed attempt, and returns for how long the attempts have failed.
+func (f *snapshotSends) note(peer, term uint64, now time.Time) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byPeer == nil {
 		f.byPeer = make(map[uint64]failureRun)
 	}
 	maps.DeleteFunc(f.byPeer, func(_ uint64, r failureRun) bool { return r.term != term || now.Sub(r.last) > strandedGap })
-	if r, ok := f.byPeer[peer]; ok {
-		active = r.since
-	}
-	f.byPeer[peer] = failureRun{term: term, since: active, last: now}
-	return now.Sub(active)
+	since := cmp.Or(f.byPeer[peer].since, now)
+	f.byPeer[peer] = failureRun{term: term, since: since, last: now}
+	return now.Sub(since)
 }
 
-func (f *failedSends) forget(peer uint64) {
+func (f *snapshotSends) forget(peer uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.byPeer, peer)
 }
 
-func (f *failedSends) gaveUpWithin(d time.Duration) bool {
-	at := f.gaveUp.Load()
-	return at != nil && time.Since(*at) < d
-}
+// SendsSnapshot reports whether a snapshot is on its way to a follower, or was a moment ago. A change
+// of leader would interrupt it.
+func (g *Group) SendsSnapshot() bool { return g.sends.running.Load() > 0 || g.sending(time.Now()) }
 
 // noteResult transfers the leadership if the follower is stranded. A follower that is down or lacks
 // space would take no other leader's snapshot either. Its error arrives only as text.
 func (s *stageSender) noteResult(began time.Time, err error) {
-	g, sends := s.g, &s.g.failedSends
+	g, sends := s.g, &s.g.sends
 	if _, up := g.answers(s.peer); err == nil || !up || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		sends.forget(s.peer)
 		return
 	}
-	if s.active.Sub(began) >= steadyFetching {
+	if s.fetched.Sub(began) >= steadyFetching {
 		sends.forget(s.peer)
 	}
-	failing := sends.note(s.peer, g.raft.CurrentTerm(), s.active, time.Now())
-	if failing < strandedAfter || sends.gaveUpWithin(strandedPause) {
+	timedOut := errors.Is(err, errIdle) || errors.Is(err, raftnet.ErrTimeout) // both take longer than strandedAfter
+	stranded := sends.note(s.peer, g.raft.CurrentTerm(), time.Now()) >= strandedAfter || timedOut
+	if last := sends.gaveUp.Load(); !stranded || last != nil && time.Since(*last) < strandedPause {
 		return
 	}
 	g.alter(func() {
 		if slices.ContainsFunc(g.successors(), func(to uint64) bool { return g.Transfer(to) == nil }) {
 			sends.gaveUp.Store(new(time.Now()))
-			g.log.Warn("transferred leadership: snapshots do not reach a follower", "peer", s.peer, "node", s.node, "for", failing.Round(time.Second), "err", err)
+			g.log.Warn("transferred leadership: snapshots do not reach a follower", "peer", s.peer, "node", s.node, "err", err)
 		}
 	})
 }

@@ -59,11 +59,10 @@ func TestLeaderThatCannotSendSnapshotsHandsOver(t *testing.T) {
 		for i := 0; g.Status().Leading && i < 70; i++ {
 			pass(time.Second)
 		}
-		pass(10 * time.Second)
+		pass(2 * stageLinger)
 		equal(t, h.group[2].Status().Leading, true)
 		equal(t, h.group[3].AppliedIndex(), h.group[2].LastIndex())
-		equal(t, tuple(h.group[2].Transfer(10), g.recentStalls().count), tuple(ErrNotElected, 0))
-		pass(strandedTurn)
+		equal(t, tuple(h.group[2].SendsSnapshot(), g.SendsSnapshot(), g.recentStalls().count), "[false false 0]")
 		must(t, h.group[2].Transfer(10))
 	})
 }
@@ -79,7 +78,7 @@ func fetchFor(d time.Duration, fetch Fetch) error {
 	return nil
 }
 
-func TestHangingTransferCountsFromItsLastProgress(t *testing.T) {
+func TestOneTimeoutStrandsAFollower(t *testing.T) {
 	running(t, 3, func(t *testing.T, h *hosts) {
 		g := h.strand(new(fickle), &fickle{stage: func(ctx context.Context, _ Fetch) error { <-ctx.Done(); return ctx.Err() }})
 		pass(stageIdle - time.Second)
@@ -123,15 +122,15 @@ func TestFaultOfTheFollowerMovesTheLeadershipOncePerReplica(t *testing.T) {
 }
 
 func TestFailedSendsCountInARow(t *testing.T) {
-	var f failedSends
+	var f snapshotSends
 	start, term := time.Now(), uint64(1)
 	fail := func(peer uint64, at time.Duration) time.Duration {
-		return f.note(peer, term, start.Add(at-time.Second), start.Add(at))
+		return f.note(peer, term, start.Add(at))
 	}
-	equal(t, tuple(fail(1, 0), fail(1, time.Minute), fail(2, time.Minute)), "[1s 1m1s 1s]")
+	equal(t, tuple(fail(1, 0), fail(1, time.Minute), fail(2, time.Minute)), "[0s 1m0s 0s]")
 	f.forget(1)
-	equal(t, tuple(fail(1, 2*time.Minute), fail(2, 2*time.Minute)), "[1s 1m1s]")
-	equal(t, tuple(fail(1, 3*time.Minute+strandedGap), len(f.byPeer)), "[1s 1]")
+	equal(t, tuple(fail(1, 2*time.Minute), fail(2, 2*time.Minute)), "[0s 1m0s]")
+	equal(t, tuple(fail(1, 3*time.Minute+strandedGap), len(f.byPeer)), "[0s 1]")
 	term++
-	equal(t, fail(1, 4*time.Minute+strandedGap), time.Second)
+	equal(t, fail(1, 4*time.Minute+strandedGap), "0s")
 }

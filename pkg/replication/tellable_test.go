@@ -64,7 +64,7 @@ func TestFollowerThatWouldBlockRefusesTheLeadership(t *testing.T) {
 			c.WouldBlock = func(bytes int64) bool { return bytes == 4 && full.Load() }
 		})
 		h.group[2].unapplied.bytes, h.group[3].unapplied.bytes = 4, 4
-		equal(t, h.group[2].yields(), false) // elections go by the logs
+		equal(t, h.group[2].yields(), false)                                                                   // elections go by the logs
 		equal(t, (&Group{cfg: GroupConfig{WouldBlock: func(int64) bool { return true }}}).wouldBlock(), false) // nothing to apply
 		before := g.Status()
 		g.Propose([]byte("held"), nil)

@@ -243,7 +243,8 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		order := replica.ReplicaIDs(assigned)
 		inSync := g.InSync(inSyncNow, nil)
 		c := candidacy{self: g.Replica(), order: order, shedding: shedding, now: now}
-		c.settled = v.Frozen != "" || paused && !asked[id]
+		// The preferred leader may have given up because it could not send that snapshot.
+		c.settled = v.Frozen != "" || (paused || g.SendsSnapshot()) && !asked[id]
 		c.voters, _ = g.Members()
 		anyNode := asked[id] // an operator's transfer must end, though the leadership will not stay
 		c.fit = func(replica uint64) bool {
