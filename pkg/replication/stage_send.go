@@ -98,7 +98,7 @@ type stageSender struct {
 
 	throttle *pace.Limiter // of the node, or faster
 	sent     int64         // bytes, in all rounds
-	fetched  time.Time     // when the follower last did
+	fetched  time.Time     // of the last fetch by the follower
 	pursuit
 }
 
