@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -321,7 +321,7 @@ func testOutdatedPlan(t *testing.T, client *kgo.Client) {
 	for _, outdate := range []func(m *Manifest){
 		func(*Manifest) {},
 		func(m *Manifest) {
-			m.Topics = append(m.Topics, Topic{Name: "passing-by", ID: uuid.NewString(), ReplicationFactor: 1, Partitions: make([]Partition, 1)})
+			m.Topics = append(m.Topics, Topic{Name: "passing-by", ID: uuid.New().String(), ReplicationFactor: 1, Partitions: make([]Partition, 1)})
 		},
 		func(m *Manifest) { m.Topics[0].Partitions[0].End = 5 },
 	} {

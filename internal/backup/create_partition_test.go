@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,7 +57,7 @@ func TestEmptyAnswers(t *testing.T) {
 				broker: func(int32) kmsg.Requestor { return node }, leaders: map[string]map[int32]int32{"t": {0: 1}},
 			}}
 			c.opts.begin()
-			w := partWriter{creator: &c, topic: Topic{Name: "t", ID: uuid.NewString()}, part: Part{End: 10}}
+			w := partWriter{creator: &c, topic: Topic{Name: "t", ID: uuid.New().String()}, part: Part{End: 10}}
 			err := w.copy(t.Context())
 			if got := w.part.totals(); (err == nil) != (full < patience) || err == nil && got.Batches != 2 {
 				t.Errorf("full for %v: %d batches, %v", full, got.Batches, err)

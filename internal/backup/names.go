@@ -6,8 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 

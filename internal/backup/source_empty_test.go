@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -53,7 +53,7 @@ func TestColdOffsetsAreAwaited(t *testing.T) {
 	last, err := describe(encoded(5, 5, 10))
 	noError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		topic := Topic{Name: "t", ID: uuid.NewString()}
+		topic := Topic{Name: "t", ID: uuid.New().String()}
 		for _, node := range []coldNode{{cold: 0, localStart: 10}, {cold: 5, localStart: 10}} {
 			for coldFor, ok := range map[time.Duration]bool{patience / 2: true, 2 * patience: false} {
 				c := creator{findings: new(findings), place: tempPlace(t), opts: CreateOptions{ObjectBytes: MinObjectBytes}, src: node.source(coldFor)}

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -82,7 +82,7 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 				}
 			}
 			op := cluster.Op{Kind: cluster.OpMove, Topic: w.Topic, Partition: w.Index, Replicas: w.Replicas, Resize: true, Patient: true}
-			begin, at = append(begin, cluster.NewOp{ID: "reassign-" + uuid.NewString(), Op: op}), append(at, i)
+			begin, at = append(begin, cluster.NewOp{ID: "reassign-" + uuid.New().String(), Op: op}), append(at, i)
 			if now[tp].copiesTo(w.Replicas) {
 				continue // the new move only reorders the followers afterwards
 			}
@@ -244,7 +244,7 @@ func (b *Broker) ElectLeaders(ctx context.Context, partitions []kafka.TopicParti
 			continue
 		}
 		op := cluster.Op{Kind: cluster.OpTransfer, Topic: tp.Topic, Partition: tp.Index, Node: a.Replicas[0].Node}
-		begin, at = append(begin, cluster.NewOp{ID: "elect-" + uuid.NewString(), Op: op}), append(at, i)
+		begin, at = append(begin, cluster.NewOp{ID: "elect-" + uuid.New().String(), Op: op}), append(at, i)
 	}
 	if len(begin) == 0 {
 		return errs

@@ -2,8 +2,7 @@ package broker
 
 import (
 	"sync"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"

@@ -3,8 +3,7 @@ package broker
 import (
 	"reflect"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
@@ -32,7 +31,7 @@ func TestSummaryFollowsTheView(t *testing.T) {
 // A change of settings leaves the layout, and so the cache, as it is.
 func TestSummaryFollowsSettings(t *testing.T) {
 	store, put := fixture.OwnStore(t)
-	b, id := bareBroker(store), uuid.NewString()
+	b, id := bareBroker(store), uuid.New().String()
 	for _, retention := range []string{"1000", "2000"} {
 		put(store.Keys().Topic("t"), cluster.Topic{ID: id, Partitions: 1, ReplicationFactor: 1, Config: map[string]string{"retention.ms": retention}})
 		testwait.True(t, "the setting", func() bool { return store.View().Topics.Get("t").Config["retention.ms"] == retention })

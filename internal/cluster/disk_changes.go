@@ -7,8 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -50,7 +49,7 @@ func (s *Store) unsavedLocked(last bool) (p picture, whole bool) {
 	}
 	if s.unsaved == nil || changed == nil || s.series.room <= 0 {
 		if p.items = maps.Clone(s.items); s.unsaved != nil {
-			p.series = uuid.NewString()
+			p.series = uuid.New().String()
 		}
 		return p, true
 	}

@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"uuid"
 
-	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -18,7 +18,7 @@ func (s *Store) EnsureMeta(ctx context.Context) (Meta, error) {
 	if asked.frozen != "" {
 		return Meta{}, fmt.Errorf("%w: %s", ErrFrozen, asked.frozen)
 	}
-	made := Meta{ClusterID: uuid.NewString(), Epoch: 1, Format: FormatVersion, Created: s.now()}
+	made := Meta{ClusterID: uuid.New().String(), Epoch: 1, Format: FormatVersion, Created: s.now()}
 	value, err := Encode(made)
 	if err != nil {
 		return Meta{}, err

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -21,7 +21,7 @@ func (s *Store) CreateMirror(ctx context.Context, name string, m Mirror) (int64,
 		if last.ID != "" {
 			return last, ErrMirrorExists
 		}
-		return v.changeMirror(name, Mirror{ID: uuid.NewString()}, m)
+		return v.changeMirror(name, Mirror{ID: uuid.New().String()}, m)
 	})
 }
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -97,7 +97,7 @@ func (s Switch) Prepare(v *View, name string, m Mirror) (Mirror, error) {
 	if err := v.CanSwitch(name, m); err != nil {
 		return m, err
 	}
-	m.Switch = Switch{ID: m.ID + "/" + uuid.NewString(), State: SwitchPrepared, Peer: s.Peer, Replaces: s.Replaces, Failback: m.Promoted}
+	m.Switch = Switch{ID: m.ID + "/" + uuid.New().String(), State: SwitchPrepared, Peer: s.Peer, Replaces: s.Replaces, Failback: m.Promoted}
 	if !m.Promoted {
 		m.Promote = new(Promotion)
 	}
@@ -180,7 +180,7 @@ func (s Switch) Seal(def Mirror) SwitchStep {
 		}
 		next := def.clone()
 		next.Paused, next.Promote, next.Promoted = false, nil, false
-		next, err := v.changeMirror(name, Mirror{ID: uuid.NewString()}, next)
+		next, err := v.changeMirror(name, Mirror{ID: uuid.New().String()}, next)
 		next.Switch = Switch{ID: s.ID, State: SwitchSealed, Peer: s.Peer}
 		return next, err
 	}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -126,7 +126,7 @@ func (f *Fenced) completeMirror(ctx context.Context, v *View, name string) (int6
 	if kv == nil {
 		return 0, err
 	}
-	m, puts := Mirror{ID: uuid.NewString()}, [][]byte{kv.Value}
+	m, puts := Mirror{ID: uuid.New().String()}, [][]byte{kv.Value}
 	truncated, err := f.walkBack(ctx, kv, func(kv *mvccpb.KeyValue) bool {
 		if last, err := decodeMirror(kv.Value); err == nil {
 			m = last

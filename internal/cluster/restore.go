@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -48,7 +48,7 @@ var ErrRestoreOvertaken = errors.New("etcd was changed in the meantime: review t
 // new plan and Restore complete it. progress is told how many keys are written.
 func Restore(ctx context.Context, client *clientv3.Client, keys Keys, p *RestorePlan, progress func(done int)) error {
 	marker, err := Encode(Freeze{
-		Reason: "the metadata is being restored, or that was interrupted: run it again (" + uuid.NewString() + ")",
+		Reason: "the metadata is being restored, or that was interrupted: run it again (" + uuid.New().String() + ")",
 		By:     restoreBy, Since: time.Now().UTC().Truncate(time.Second),
 	})
 	if err != nil {

@@ -2,8 +2,7 @@ package cluster
 
 import (
 	"iter"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // TopicMap holds topics by name and by id. Unlike a Go map it is a value: changing a copy leaves the
@@ -42,7 +41,7 @@ func (m TopicMap) ChangedSince(old TopicMap) iter.Seq[string] {
 // NameOf returns the name of the topic that has an id in the Kafka protocol.
 func (m TopicMap) NameOf(id uuid.UUID) (name string, ok bool) {
 	m.byID.get(id).walk(func(s trieSlot[string, Topic]) bool {
-		name, ok = s.key, id != uuid.Nil
+		name, ok = s.key, id != uuid.Nil()
 		return false
 	})
 	return name, ok
@@ -80,5 +79,5 @@ func uuidOrNil(id string) uuid.UUID {
 	if parsed, err := uuid.Parse(id); err == nil {
 		return parsed
 	}
-	return uuid.Nil
+	return uuid.Nil()
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -113,7 +113,7 @@ func (s *Store) newTopic(n NewTopic, t *Topic) ([]byte, error) {
 	if err := s.brokenTopic(n.Name); err != nil {
 		return nil, err
 	}
-	*t = Topic{ID: uuid.NewString(), Partitions: n.Partitions, ReplicationFactor: n.ReplicationFactor, Config: maps.Clone(n.Config), Replicas: n.Replicas, Mirror: n.Mirror}
+	*t = Topic{ID: uuid.New().String(), Partitions: n.Partitions, ReplicationFactor: n.ReplicationFactor, Config: maps.Clone(n.Config), Replicas: n.Replicas, Mirror: n.Mirror}
 	t.TieringEpoch = s.View().TieringEpoch(Topic{}, n.Config)
 	return encodeTopic(t)
 }

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -224,7 +224,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 		return 0, nil
 	}
 	var b batch
-	if t.ID = cmp.Or(t.ID, uuid.NewString()); remove {
+	if t.ID = cmp.Or(t.ID, uuid.New().String()); remove {
 		b.delete(key, kv.ModRevision)
 		err = b.put(f.s.keys.Deleted(t.ID), 0, f.s.tombstone(v, name, t))
 	} else {

@@ -7,8 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
@@ -58,7 +57,7 @@ func TestTopicsByID(t *testing.T) {
 		t.Errorf("got %q", name)
 	}
 	v.Topics.Delete("a")
-	for _, id := range []uuid.UUID{id, uuid.Nil} {
+	for _, id := range []uuid.UUID{id, uuid.Nil()} {
 		if name, ok := v.Topics.NameOf(id); ok {
 			t.Errorf("%v names %q", id, name)
 		}

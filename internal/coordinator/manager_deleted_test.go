@@ -3,8 +3,8 @@ package coordinator
 import (
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -14,9 +14,9 @@ import (
 // A group keeps what it has committed for a topic that has a deleted one's name, however
 // soon that was, when a coordinator begins and hears of the deletion.
 func TestOffsetsOfRecreatedTopic(t *testing.T) {
-	now, old := time.Unix(1000, 0), uuid.NewString()
+	now, old := time.Unix(1000, 0), uuid.New().String()
 	v := &cluster.View{
-		Topics:  cluster.TopicMapOf(map[string]cluster.Topic{"again": {ID: uuid.NewString()}, "other": {ID: uuid.NewString()}}),
+		Topics:  cluster.TopicMapOf(map[string]cluster.Topic{"again": {ID: uuid.New().String()}, "other": {ID: uuid.New().String()}}),
 		Deleted: map[string]cluster.Tombstone{old: {Topic: "again", Deleted: now}},
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
@@ -42,7 +42,7 @@ func TestOffsetsOfRecreatedTopic(t *testing.T) {
 // deleted it is slow; but not what may have been committed for the next one of that name,
 // while the coordinator was cut off.
 func TestOffsetsOfDeletedTopicBySlowClock(t *testing.T) {
-	now, id := time.Unix(10000, 0), uuid.NewString()
+	now, id := time.Unix(10000, 0), uuid.New().String()
 	last := &cluster.View{Loaded: 5, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: id}})}
 	for loaded, want := range map[int64]int{5: 1, 9: 0} {
 		m := group.New(group.Config{})

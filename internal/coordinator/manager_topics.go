@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator/group"

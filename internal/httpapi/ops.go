@@ -8,8 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
@@ -68,7 +67,7 @@ type Switch struct {
 func NewOpID(op cluster.Op) string {
 	about := strconv.Itoa(int(op.Node))
 	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback || op.Kind == cluster.OpMerge {
-		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.NewString())
+		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.New().String())
 	}
 	if op.Kind == cluster.OpReplicationFactor {
 		about = fmt.Sprintf("%.60s", op.Topic)
@@ -77,7 +76,7 @@ func NewOpID(op cluster.Op) string {
 		op.Topic = fmt.Sprintf("%.60s", op.Topic)
 		about = strings.NewReplacer(" ", "-", "/", "-").Replace(op.Subject())
 	}
-	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.NewString())
+	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.New().String())
 }
 
 // operator adds the paths of Options.Operator.

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/text/encoding/charmap"
 )
 
@@ -131,7 +131,7 @@ func (e *avroEncoder) scalar(t *avroType, v any) bool {
 		return err == nil
 	case "string":
 		e.out = appendSized(e.out, text)
-		return isString && (t.logical != "uuid" || e.inDefault || len(text) == 36 && uuid.Validate(text) == nil)
+		return isString && (t.logical != "uuid" || e.inDefault || isUUID(text))
 	case "enum":
 		i := slices.Index(t.symbols, text)
 		e.out = binary.AppendVarint(e.out, int64(i))
@@ -140,6 +140,12 @@ func (e *avroEncoder) scalar(t *avroType, v any) bool {
 		return (isString || strings.HasSuffix(t.logical, "decimal") && !e.inDefault) && e.bytes(t, text)
 	}
 	return false
+}
+
+// isUUID accepts only the form with hyphens, as Avro does.
+func isUUID(text string) bool {
+	_, err := uuid.Parse(text)
+	return err == nil && len(text) == 36
 }
 
 // parseInteger also takes whole numbers such as 2.0 and 1e3.

@@ -4,8 +4,7 @@ import (
 	"math"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
@@ -19,7 +18,7 @@ func (g Groups) machine() group.Config {
 		MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MaxSize: g.MaxSize, MaxOffsetMetadata: g.MaxOffsetMetadata,
 		OffsetsRetention: g.OffsetsRetention, OffsetsRetentionCheck: g.OffsetsRetentionCheck,
-		NewMemberID: func(client string) string { return client + "-" + uuid.NewString() },
+		NewMemberID: func(client string) string { return client + "-" + uuid.New().String() },
 	}.WithDefaults()
 }
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
@@ -97,7 +97,7 @@ func Open(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Membership{cfg: cfg, log: cfg.Logger, dir: dir, process: uuid.NewString()}
+	m := &Membership{cfg: cfg, log: cfg.Logger, dir: dir, process: uuid.New().String()}
 	if record != nil {
 		if record.Cluster != cfg.Cluster {
 			return nil, errors.Join(fmt.Errorf("data directory %s belongs to the cluster named %q, and --cluster says %q", cfg.DataDir, record.Cluster, cfg.Cluster), dir.Close())
@@ -151,7 +151,7 @@ func (m *Membership) Make(ctx context.Context) error {
 	name := newName()
 	err := m.update(func(r *Record) {
 		client := m.bound(m.clientURL())
-		*r = Record{State: stateMaking, Cluster: m.cfg.Cluster, OwnEtcd: true, Endpoints: []string{client.String()}, Member: name, Token: uuid.NewString(), Host: m.host}
+		*r = Record{State: stateMaking, Cluster: m.cfg.Cluster, OwnEtcd: true, Endpoints: []string{client.String()}, Member: name, Token: uuid.New().String(), Host: m.host}
 	})
 	if err != nil {
 		return err
@@ -325,7 +325,7 @@ func (m *Membership) start(state, initial string) error {
 	return nil
 }
 
-func newName() string { return "raftsman-" + uuid.NewString()[:8] }
+func newName() string { return "raftsman-" + uuid.New().String()[:8] }
 
 // stop ends the member, if it runs, and waits for its end.
 func (m *Membership) stop() {

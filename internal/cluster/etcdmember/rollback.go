@@ -170,9 +170,9 @@ func (d *Dir) lastIndex() (uint64, error) {
 	defer log.Close()
 	_, _, entries, err := log.ReadAll()
 	if len(entries) == 0 {
-		return from.Index, err
+		return from.GetIndex(), err
 	}
-	return entries[len(entries)-1].Index, err
+	return entries[len(entries)-1].GetIndex(), err
 }
 
 // rolledBack says what proves that the directory is an older copy, or "". With fewer than

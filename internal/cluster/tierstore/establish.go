@@ -5,8 +5,7 @@ import (
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/jobs"
@@ -108,7 +107,7 @@ func (s *Service) adopt(ctx context.Context, known cluster.TieredStorage, id str
 // create writes a marker with a new id, or repeats this process's write that no node has read.
 func (s *Service) create(ctx context.Context, known cluster.TieredStorage) error {
 	if known.ID == "" || known.ID != s.drawn.id || len(known.Nodes) > 0 {
-		s.drawn = drawnID{uuid.NewString(), known.ID != ""}
+		s.drawn = drawnID{uuid.New().String(), known.ID != ""}
 		if err := s.record(ctx, cluster.TieredStorage{ID: s.drawn.id, ModRevision: known.ModRevision}); err != nil {
 			return err
 		}

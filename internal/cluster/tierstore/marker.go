@@ -7,8 +7,7 @@ import (
 	"io/fs"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +26,7 @@ func (in deletionRequest) find(ctx context.Context, c *call) (kadm.TopicDetail, 
 	case err != nil:
 	case t.IsInternal:
 		err = badRequest{fmt.Errorf("only the nodes change %s", in.Topic)}
-	case in.ID != uuid.Nil && in.ID != uuid.UUID(t.ID):
+	case in.ID != uuid.Nil() && in.ID != uuid.UUID(t.ID):
 		err = unknownError{fmt.Errorf("topic %q was deleted and created again: reload the page", in.Topic)}
 	}
 	return t, err

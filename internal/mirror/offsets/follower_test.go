@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,7 +40,7 @@ func newRig(t *testing.T) *rig {
 	for _, p := range []partition{in, out} {
 		id := uuid.New()
 		r.states[p] = report.Copying
-		r.topics[p.topic] = cluster.Topic{ID: uuid.NewString(), Partitions: 1, Mirror: cluster.TopicMirror{Name: "m", ClusterID: "source", TopicID: id.String(), State: cluster.TopicMirrored}}
+		r.topics[p.topic] = cluster.Topic{ID: uuid.New().String(), Partitions: 1, Mirror: cluster.TopicMirror{Name: "m", ClusterID: "source", TopicID: id.String(), State: cluster.TopicMirrored}}
 		r.source.Topics = append(r.source.Topics, kmsg.MetadataResponseTopic{Topic: &p.topic, TopicID: id, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)})
 	}
 	r.follower = Follower{now: func() time.Time { return r.now }, deliver: func(_ context.Context, msg message) map[string]outcome {
@@ -186,8 +186,8 @@ func TestWaitingOffsetsFollowTheSource(t *testing.T) {
 	r.round(0, upTo(30), 17, 0, true) // the group was reset
 	r.states[in] = report.Starting
 	r.round(6, upTo(30), 17, 0, false)
-	r.states[in], r.source.Topics[0].TopicID = report.Copying, uuid.Max // and its topic recreated
-	r.edit(in, func(m *cluster.TopicMirror) { m.TopicID = uuid.Max.String() })
+	r.states[in], r.source.Topics[0].TopicID = report.Copying, uuid.Max() // and its topic recreated
+	r.edit(in, func(m *cluster.TopicMirror) { m.TopicID = uuid.Max().String() })
 	r.round(6, upTo(30), 17, 0, false)
 	r.states[out] = report.Starting
 	r.round(6, upTo(0), 0, 6, true)

@@ -5,8 +5,7 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -93,7 +93,7 @@ func list(ctx context.Context, client *kgo.Client, m cluster.Mirror, topics []km
 			continue
 		}
 		topic := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), Partitions: int32(len(t.Partitions)), Err: kerr.ErrorForCode(t.ErrorCode)}
-		if topic.Err == nil && t.TopicID == uuid.Nil {
+		if topic.Err == nil && t.TopicID == uuid.Nil() {
 			topic.Err = ErrTooOld
 		}
 		for i, p := range t.Partitions {

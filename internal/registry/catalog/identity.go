@@ -7,8 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // New ids are from firstID up to endID. Other registries count from 1, so imported ids are lower.

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/manifest"
@@ -184,7 +183,7 @@ func WriteMark(fsys vfs.FS, name, text string) error {
 
 // Claim gives a new directory its identity.
 func (d *Dir) Claim(clusterID string, nodeID int32) error {
-	id := identity.Identity{ClusterID: clusterID, NodeID: nodeID, Incarnation: uuid.NewString()}
+	id := identity.Identity{ClusterID: clusterID, NodeID: nodeID, Incarnation: uuid.New().String()}
 	if err := identity.Save(d.fs, d.dir, id); err != nil {
 		return fmt.Errorf("save identity: %w", err)
 	}

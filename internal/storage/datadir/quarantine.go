@@ -8,8 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -49,7 +48,7 @@ func (d *Dir) RemoveQuarantined(name string) error {
 // begins another incarnation of the same node. After a crash at any point the next
 // openDataDir completes it.
 func (d *Dir) Quarantine(now time.Time) (into string, err error) {
-	next := identity.Identity{ClusterID: d.ID.ClusterID, NodeID: d.ID.NodeID, Incarnation: uuid.NewString()}
+	next := identity.Identity{ClusterID: d.ID.ClusterID, NodeID: d.ID.NodeID, Incarnation: uuid.New().String()}
 	m := moving{Into: QuarantineName(now), Next: next}
 	buf, err := json.Marshal(m)
 	if err != nil {

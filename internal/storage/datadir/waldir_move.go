@@ -9,8 +9,7 @@ import (
 	"math"
 	"strings"
 	"syscall"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -82,7 +81,7 @@ func (d *Dir) moveOut() error {
 			return err
 		}
 	}
-	own := link{Owner: d.ID, Dir: d.walDir, Token: uuid.NewString()}
+	own := link{Owner: d.ID, Dir: d.walDir, Token: uuid.New().String()}
 	if err := own.write(d.fs, d.walDir); err != nil {
 		return err
 	}

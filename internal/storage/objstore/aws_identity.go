@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-ini/ini"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 )
 
 // identity returns the source of the profile's credentials, or nil if the profile names none. A
