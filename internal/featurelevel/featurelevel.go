@@ -33,7 +33,7 @@ import (
 // Levels, each with what came before it. A cluster without the key is at 0.
 //
 // A released level never gains a format, because the release would accept data that it cannot
-// read. Levels up to 7 are released, so the next new format or message needs level 8.
+// read. Levels up to 8 are released, so the next new format or message needs level 9.
 const (
 	Refill = 1 // entries that fill a partition from a backup
 	// Integrity has disk marks between nodes and in etcd, entries for resumed producers
