@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
@@ -40,7 +41,7 @@ func startBrowser(t *testing.T) *browser {
 	t.Helper()
 	alloc, freed := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), chromedp.ExecPath("chromium-headless-shell"), chromedp.NoSandbox,
 		chromedp.NoFirstRun, chromedp.UserDataDir(t.TempDir()), chromedp.Flag("disable-gpu", true), chromedp.Flag("hide-scrollbars", false),
-		chromedp.Flag("disable-dev-shm-usage", true), chromedp.WSURLReadTimeout(time.Minute))
+		chromedp.Flag("disable-dev-shm-usage", true))
 	ctx, cancel := chromedp.NewContext(alloc, chromedp.WithErrorf(func(string, ...any) {})) // it knows fewer events than the browser has
 	b := &browser{t: t, ctx: ctx, shots: os.Getenv("RAFTSMAN_SCREENSHOTS")}
 	t.Cleanup(func() {
@@ -50,12 +51,12 @@ func startBrowser(t *testing.T) *browser {
 		cancel()
 		freed()
 	})
-	chromedp.ListenTarget(ctx, func(event any) {
+	b.listen(func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			b.problem("exception: " + e.ExceptionDetails.Error())
+			b.problem("exception: " + (&chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}).Error())
 		case *runtime.EventConsoleAPICalled:
-			if e.Type == runtime.APITypeError || e.Type == runtime.APITypeWarning || e.Type == runtime.APITypeAssert {
+			if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning || e.Type == runtime.ConsoleAPICalledTypeAssert {
 				var words []string
 				for _, a := range e.Args {
 					words = append(words, string(a.Value)+a.Description)
@@ -63,14 +64,13 @@ func startBrowser(t *testing.T) *browser {
 				b.problem("console: " + strings.Join(words, " "))
 			}
 		case *log.EventEntryAdded:
-			if e.Entry.Level == log.LevelError || e.Entry.Level == log.LevelWarning {
+			if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
 				b.problem(fmt.Sprintf("log: %s: %s %s", e.Entry.Source, e.Entry.Text, e.Entry.URL))
 			}
 		case *page.EventJavascriptDialogOpening:
 			b.problem("a dialog says " + e.Message)
 		}
 	})
-	b.run(log.Enable(), runtime.Enable())
 	return b
 }
 
@@ -94,24 +94,43 @@ func (b *browser) clean(expected ...string) {
 	b.problems = nil
 }
 
-func (b *browser) run(actions ...chromedp.Action) {
+// listen calls a function for each event of the tab. The first call starts the browser.
+func (b *browser) listen(f func(event any)) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
-	if b.ctx.Err() == nil && chromedp.FromContext(b.ctx).Browser == nil {
-		cancel()
-		ctx, cancel = b.ctx, func() {} // the first run starts the browser, which ends with its context
-	}
-	defer cancel()
-	if err := chromedp.Run(ctx, actions...); err != nil {
+	if err := chromedp.Listen(b.ctx, f); err != nil {
 		b.t.Fatalf("the browser: %v", err)
 	}
+}
+
+func (b *browser) run(actions ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	result(b, chromedp.Steps(actions...))
+}
+
+// result runs an action and returns its value.
+func result[T any](b *browser, action chromedp.Action[T]) T {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
+	defer cancel()
+	v, err := chromedp.Run(ctx, action)
+	if err != nil {
+		b.t.Fatalf("the browser: %v", err)
+	}
+	return v
+}
+
+// devtools sends a command of the DevTools protocol and returns its result.
+func devtools[P, R any](b *browser, command cdp.Command[P, R], params P) R {
+	b.t.Helper()
+	return result(b, func(ctx context.Context, tab *chromedp.Target) (R, error) {
+		return cdp.Call(ctx, tab, command, params)
+	})
 }
 
 // eval returns what an expression is, as JSON makes it.
 func eval[T any](b *browser, expression string) (v T) {
 	b.t.Helper()
-	var text string
-	b.run(chromedp.Evaluate("JSON.stringify("+expression+") ?? 'null'", &text))
+	text := result(b, chromedp.Evaluate[string]("JSON.stringify("+expression+") ?? 'null'"))
 	if err := json.Unmarshal([]byte(text), &v); err != nil {
 		b.t.Fatalf("%s is %s: %v", expression, text, err)
 	}
@@ -124,7 +143,7 @@ func (b *browser) until(what, expression string, limit time.Duration) time.Durat
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
-	if err := chromedp.Run(ctx, chromedp.Poll("Promise.resolve("+expression+").then(Boolean)", nil, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0))); err != nil {
+	if _, err := chromedp.Run(ctx, chromedp.Poll[bool]("Promise.resolve("+expression+").then(Boolean)", chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0))); err != nil {
 		b.shoot("failed")
 		b.clean() // the console may name the cause
 		b.t.Fatalf("waited %v for %s: %v; the page says\n%s", limit, what, err, eval[string](b, "document.body.innerText.slice(0, 3000)"))
@@ -144,9 +163,8 @@ const live = `document.documentElement.dataset.link === "live" && document.query
 // size sets the window and whether it prefers dark or light.
 func (b *browser) size(width, height int64, scheme string) {
 	b.t.Helper()
-	b.run(chromedp.EmulateViewport(width, height), chromedp.ActionFunc(func(ctx context.Context) error {
-		return emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}).Do(ctx)
-	}))
+	b.run(chromedp.EmulateViewport(width, height))
+	devtools(b, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
 }
 
 // accessible fails on axe-core's serious violations, if RAFTSMAN_AXE names its axe.min.js.
@@ -157,12 +175,10 @@ func (b *browser) accessible(name string) {
 		return
 	}
 	if !eval[bool](b, `"axe" in window`) {
-		b.run(chromedp.Evaluate(readText(b.t, path), nil))
+		b.run(chromedp.Evaluate[chromedp.Void](readText(b.t, path)))
 	}
-	var found []string
-	b.run(chromedp.Evaluate(`axe.run({resultTypes: ["violations"]}).then((r) => r.violations.filter((v) => ["serious", "critical"].includes(v.impact))
-		.map((v) => v.id + ": " + v.nodes.slice(0, 3).map((n) => n.html.slice(0, 200) + " " + n.failureSummary)))`, &found,
-		func(p *runtime.EvaluateParams) *runtime.EvaluateParams { return p.WithAwaitPromise(true) }))
+	found := result(b, chromedp.Evaluate[[]string](`axe.run({resultTypes: ["violations"]}).then((r) => r.violations.filter((v) => ["serious", "critical"].includes(v.impact))
+		.map((v) => v.id + ": " + v.nodes.slice(0, 3).map((n) => n.html.slice(0, 200) + " " + n.failureSummary)))`, chromedp.EvalAwaitPromise))
 	for _, violation := range found {
 		b.t.Errorf("%s: %s", name, violation)
 	}
@@ -174,13 +190,10 @@ func (b *browser) shoot(name string) {
 	if b.shots == "" {
 		return
 	}
-	var png []byte
 	eval[any](b, "scrollTo(0, 0)")
 	size := eval[[2]float64](b, `[innerWidth, document.querySelector("dialog[open]") ? innerHeight : Math.min(document.documentElement.scrollHeight, 2600)]`)
-	b.run(chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		png, err = page.CaptureScreenshot().WithCaptureBeyondViewport(true).WithClip(&page.Viewport{Width: size[0], Height: size[1], Scale: 1}).Do(ctx)
-		return err
-	}))
+	clip := &page.Viewport{Width: size[0], Height: size[1], Scale: 1}
+	png := devtools(b, page.CaptureScreenshot, page.CaptureScreenshotParams{CaptureBeyondViewport: new(true), Clip: clip}).Data
 	if err := os.WriteFile(filepath.Join(b.shots, name+".png"), png, 0o644); err != nil {
 		b.t.Fatal(err)
 	}
@@ -189,23 +202,21 @@ func (b *browser) shoot(name string) {
 // press types keys.
 func (b *browser) press(keys string) {
 	b.t.Helper()
-	b.run(chromedp.ActionFunc(func(ctx context.Context) error {
-		for _, r := range keys {
-			// As a keyboard does it: a page that takes the key gets no text of it.
-			down, text := *kb.Encode(r)[0], ""
-			for _, e := range kb.Encode(r) {
-				if e.Type == input.KeyChar {
-					text = e.Text
-				}
-			}
-			up := down
-			down.Type, down.Text, down.UnmodifiedText, up.Type = input.KeyDown, text, text, input.KeyUp
-			if err := errors.Join(down.Do(ctx), up.Do(ctx)); err != nil {
-				return err
+	for _, r := range keys {
+		// As a keyboard does it: a page that takes the key gets no text of it.
+		down, text := *kb.Encode(r)[0], ""
+		for _, e := range kb.Encode(r) {
+			if e.Type == input.DispatchKeyEventTypeChar {
+				text = e.Text
 			}
 		}
-		return nil
-	}))
+		up := down
+		up.Type = input.DispatchKeyEventTypeKeyUp
+		down.Type = input.DispatchKeyEventTypeKeyDown
+		down.Text, down.UnmodifiedText = text, text
+		devtools(b, input.DispatchKeyEvent, down)
+		devtools(b, input.DispatchKeyEvent, up)
+	}
 }
 
 const enter, tab, escape = kb.Enter, kb.Tab, kb.Escape

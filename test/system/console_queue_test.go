@@ -72,7 +72,7 @@ func TestConsoleQueue(t *testing.T) {
 	b.looks("queues")
 	b.click("tbody a")
 	b.sees("#letters", "Search all")
-	b.run(chromedp.Click("#letters > p > a", chromedp.ByQuery))
+	b.run(chromedp.Click(chromedp.CSS("#letters > p > a")))
 	b.sees(".status", "1 match")
 	b.clean()
 }

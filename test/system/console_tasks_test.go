@@ -169,8 +169,9 @@ func browsesOneTopic(s *site, b *browser, home string) {
 	b.sees("main", "reader")
 	s.admin("acl", "create", "--allow", "User:reader", "--topic", "copies", "--operation", "read")
 	// The browser caches a password in an address as it caches one from its prompt.
-	b.run(chromedp.Navigate("about:blank"), network.SetExtraHTTPHeaders(network.Headers{}),
-		chromedp.Navigate("https://reader:"+viewerPassword+"@"+s.HTTP[0]+"/whoami"))
+	b.run(chromedp.Navigate("about:blank"))
+	devtools(b, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: network.Headers{}})
+	b.run(chromedp.Navigate("https://reader:"+viewerPassword+"@"+s.HTTP[0]+"/whoami"))
 	b.open(home + "/")
 	b.sees("[data-key=copies] [data-title=Records]", "250")
 	if page := eval[string](b, "document.body.innerText"); regexp.MustCompile(`orders|Nodes|Access|etcd`).MatchString(page) {
@@ -236,7 +237,7 @@ func (b *browser) click(selector string) {
 func (b *browser) export(format, name string) string {
 	b.t.Helper()
 	dir := b.t.TempDir()
-	b.run(cdpbrowser.SetDownloadBehavior(cdpbrowser.SetDownloadBehaviorBehaviorAllow).WithDownloadPath(dir))
+	devtools(b, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: cdpbrowser.SetDownloadBehaviorBehaviorAllow, DownloadPath: dir})
 	b.act("Export", "format", format)
 	var data []byte
 	waitFor(b.t, "the download of "+name, time.Minute, func() bool {

@@ -26,7 +26,7 @@ func TestConsole(t *testing.T) {
 		fmt.Fprintf(&lines, "order-%d {\"order\":%[1]d,\"id\":9007199254740993,\"items\":[{\"sku\":\"a-%d\"}]}\n", i, i%97)
 	}
 	b, home := startBrowser(t), "https://"+s.HTTP[0]
-	b.run(security.SetIgnoreCertificateErrors(true), network.Enable())
+	devtools(b, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true})
 	b.size(1280, 720, "light")
 	b.logIn(s.adminProfile().User, s.adminProfile().Password)
 
@@ -90,14 +90,14 @@ func searches(b *browser, home string) {
 	took := b.until("the search to end", `document.querySelector(".status")?.dataset.end === "complete"`, time.Minute)
 	b.t.Logf("a million records were searched in %v", took)
 	b.sees(".status", "1 match in 1,000,000 records")
-	b.run(chromedp.Click(".json summary", chromedp.ByQuery))
+	b.run(chromedp.Click(chromedp.CSS(".json summary")))
 	b.sees(".json .leaf:nth-of-type(2)", `"id": 9007199254740993`)
 	b.looks("search")
 
 	b.open(home + "/ui/records?topic=orders&from=time&at=-1h")
 	b.sees(".status", "100 matches")
 	b.sees(".status button", "Continue")
-	b.run(chromedp.Click(".status button", chromedp.ByQuery))
+	b.run(chromedp.Click(chromedp.CSS(".status button")))
 	b.until("the next hundred", `new Set([...document.querySelectorAll(".records li")].map((li) => li.dataset.key)).size === 200`, 20*time.Second)
 	b.looks("browse")
 
@@ -158,7 +158,8 @@ func isDenied(b *browser, home string) {
 }
 
 func (b *browser) logIn(user, password string) {
-	b.run(network.SetExtraHTTPHeaders(network.Headers{"Authorization": "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))}))
+	headers := network.Headers{"Authorization": "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))}
+	devtools(b, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: headers})
 }
 
 func (b *browser) sees(selector, text string) {

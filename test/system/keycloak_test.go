@@ -3,7 +3,6 @@
 package system
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -22,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/security"
@@ -71,7 +71,7 @@ func TestKeycloak(t *testing.T) {
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)
 
 	b := startBrowser(t)
-	b.run(security.SetIgnoreCertificateErrors(true), network.Enable())
+	devtools(b, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true})
 	b.size(1280, 720, "light")
 	callback := watchCallbacks(b)
 	b.run(chromedp.Navigate(proxied + "ui/records?topic=invoices"))
@@ -115,7 +115,7 @@ func TestKeycloak(t *testing.T) {
 	b.run(chromedp.Click(`a[href*="logout"]`), chromedp.Click("#kc-logout"), chromedp.WaitVisible("#kc-info-message"))
 
 	// This client is public, and its tokens expire soon.
-	b.run(network.ClearBrowserCookies())
+	devtools(b, network.ClearBrowserCookies, cdp.Empty{})
 	s.up(3, append(tokens, "--oauth-audience", "brief", "--oauth-console-client-id", "brief")...)
 	b.run(chromedp.Navigate(direct), chromedp.Click("#sign-on"), chromedp.SendKeys("#username", "alice"), chromedp.SendKeys("#password", "alice-password"+enter), chromedp.WaitVisible("#logout"))
 	b.sees("main h1", "Your login has ended")
@@ -131,19 +131,24 @@ func logsInWithPassword(b *browser, home, user, password string) {
 	var prompts []string
 	var answers sync.WaitGroup
 	var mu sync.Mutex
-	answer := func(a chromedp.Action) { answers.Go(func() { _ = chromedp.Run(b.ctx, a) }) } // the page may have cancelled the request
-	chromedp.ListenTarget(b.ctx, func(event any) {
+	b.listen(func(event any) { // an answer fails if the page has cancelled the request
 		switch e := event.(type) {
 		case *fetch.EventRequestPaused:
-			answer(fetch.ContinueRequest(e.RequestID))
+			answers.Go(func() {
+				_, _ = chromedp.Call(b.ctx, fetch.ContinueRequest, fetch.ContinueRequestParams{RequestID: e.RequestID})
+			})
 		case *fetch.EventAuthRequired:
 			mu.Lock()
 			defer mu.Unlock()
 			prompts = append(prompts, e.Request.URL)
-			answer(fetch.ContinueWithAuth(e.RequestID, &fetch.AuthChallengeResponse{Response: fetch.AuthChallengeResponseResponseProvideCredentials, Username: user, Password: password}))
+			login := &fetch.AuthChallengeResponse{Response: fetch.AuthChallengeResponseResponseProvideCredentials, Username: user, Password: password}
+			answers.Go(func() {
+				_, _ = chromedp.Call(b.ctx, fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{RequestID: e.RequestID, AuthChallengeResponse: login})
+			})
 		}
 	})
-	b.run(fetch.Enable().WithHandleAuthRequests(true), chromedp.Navigate(home), chromedp.Click(`a[href$="?password"]`), chromedp.WaitVisible("#logout"))
+	devtools(b, fetch.Enable, fetch.EnableParams{HandleAuthRequests: new(true)})
+	b.run(chromedp.Navigate(home), chromedp.Click(`a[href$="?password"]`), chromedp.WaitVisible("#logout"))
 	b.problems = nil
 	for _, page := range []string{"", "topics", "mirrors", "schemas", "transactions"} {
 		b.open(home + "ui/" + page)
@@ -152,7 +157,8 @@ func logsInWithPassword(b *browser, home, user, password string) {
 	b.clean()
 	b.run(chromedp.Click("#logout"))
 	b.sees("main h1", "You are logged out")
-	b.run(chromedp.Navigate(home), chromedp.WaitVisible("#sign-on"), fetch.Disable())
+	b.run(chromedp.Navigate(home), chromedp.WaitVisible("#sign-on"))
+	devtools(b, fetch.Disable, cdp.Empty{})
 	answers.Wait()
 	if len(prompts) != 1 {
 		b.t.Errorf("the browser asked for a password at %q", prompts)
@@ -162,7 +168,7 @@ func logsInWithPassword(b *browser, home, user, password string) {
 // watchCallbacks returns a function for the last URL that the provider sent the browser back to.
 func watchCallbacks(b *browser) func() string {
 	var last string
-	chromedp.ListenTarget(b.ctx, func(event any) {
+	b.listen(func(event any) {
 		if e, ok := event.(*network.EventRequestWillBeSent); ok && strings.Contains(e.Request.URL, "/ui/callback?") {
 			b.mu.Lock()
 			defer b.mu.Unlock()
@@ -178,11 +184,7 @@ func watchCallbacks(b *browser) func() string {
 
 // cookies returns the console's cookies for a URL, those with the longest path first.
 func (b *browser) cookies(at string) (all []*http.Cookie) {
-	var found []*network.Cookie
-	b.run(chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		found, err = network.GetCookies().WithURLs([]string{at}).Do(ctx)
-		return err
-	}))
+	found := devtools(b, network.GetCookies, network.GetCookiesParams{URLs: []string{at}}).Cookies
 	slices.SortFunc(found, func(a, b *network.Cookie) int { return len(b.Path) - len(a.Path) })
 	for _, c := range found {
 		all = append(all, &http.Cookie{Name: c.Name, Value: c.Value})
