@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hamba/avro/v2"
-	"github.com/santhosh-tekuri/jsonschema/v5"
+	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -163,7 +163,11 @@ func decodeProtobuf(sources map[string]string, index []int, body []byte) (any, e
 func decodeJSON(sources map[string]string, body []byte) (any, error) {
 	compiler := jsonschema.NewCompiler()
 	for name, text := range sources {
-		if err := compiler.AddResource(name, strings.NewReader(text)); err != nil {
+		document, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
+		if err != nil {
+			return nil, err
+		}
+		if err := compiler.AddResource(name, document); err != nil {
 			return nil, err
 		}
 	}
