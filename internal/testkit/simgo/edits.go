@@ -43,9 +43,12 @@ var edits = map[string][]edit{
 	"crypto/internal/sysrand/rand.go": {importRuntime, enter("Read(", "if simruntime.SimFill(b) { return }")},
 
 	// The order of maps.
-	"internal/runtime/maps/map.go":     {hashKeys},
-	"internal/runtime/maps/table.go":   {hashKeys},
-	"internal/runtime/maps/runtime.go": {hashKeys},
+	"internal/runtime/maps/map.go":            {hashKeys},
+	"internal/runtime/maps/table.go":          {hashKeys},
+	"internal/runtime/maps/runtime.go":        {hashKeys},
+	"internal/runtime/maps/runtime_alg.go":    {replace("bootstrapRand()", "uint64(i+1) * 0x9e3779b97f4a7c15")},
+	"internal/runtime/maps/runtime_fast32.go": {hashWords},
+	"internal/runtime/maps/runtime_fast64.go": {hashWords},
 
 	// The garbage collector runs when it likes, so it must have no visible effect.
 	"runtime/mgc.go":      {replace("Gosched()", "mcall(gosched_m)"), replace("if poolcleanup != nil {", "if poolcleanup != nil && sim.bubble == nil {")},
@@ -72,25 +75,15 @@ var edits = map[string][]edit{
 	"net/fd_unix.go":       {redirect("accept", "")},
 	"net/writev_unix.go":   {redirect("writeBuffers", "v")},
 	"net/sockopt_posix.go": {enter("setLinger(", "if fd.sim != nil { return fd.sim.conn.SetLinger(sec) }")},
+	"net/tcpsock.go":       {enter("(c *TCPConn) SyscallConn(", "if c.ok() && c.fd.sim != nil && simReadsDescriptor() { return nil, syscall.ENOTSUP }")},
 	"net/tcpsock_posix.go": {
 		enter("(c *TCPConn) readFrom(", "if c.fd.sim != nil { return genericReadFrom(c, r) }"),
 		enter("(c *TCPConn) writeTo(", "if c.fd.sim != nil { return genericWriteTo(c, w) }"),
 	},
 }
 
-// releases are those that the overlay was checked against with `make replay`, each with its further edits.
-var releases = map[string]map[string][]edit{
-	"go1.26": {
-		"runtime/alg.go": {replace("bootstrapRand()", "sim.hashKeys.next()")},
-		"internal/runtime/maps/runtime_fast32.go": {hashKeys},
-		"internal/runtime/maps/runtime_fast64.go": {hashKeys},
-	},
-	"go1.27": {
-		"internal/runtime/maps/runtime_alg.go":    {replace("bootstrapRand()", "uint64(i+1) * 0x9e3779b97f4a7c15")},
-		"internal/runtime/maps/runtime_fast32.go": {hashWords},
-		"internal/runtime/maps/runtime_fast64.go": {hashWords},
-	},
-}
+// checkedRelease is the Go that the edits were checked against with `make replay`.
+const checkedRelease = "go1.27"
 
 var (
 	importRuntime = edit{`(?m)^package \w+`, `$0; import simruntime "runtime"`}

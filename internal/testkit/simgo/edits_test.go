@@ -26,8 +26,8 @@ func TestEdits(t *testing.T) {
 func TestToolchainsThatDoNotFit(t *testing.T) {
 	for tc, want := range map[toolchain]string{
 		{"/go", "go1.99.0", "/mod"}:       "not go1.99.0",
-		{"/mod/go", "go1.26.1", "/mod"}:   "module cache",
-		{t.TempDir(), "go1.26.1", "/mod"}: "no such file",
+		{"/mod/go", "go1.27.1", "/mod"}:   "module cache",
+		{t.TempDir(), "go1.27.1", "/mod"}: "no such file",
 	} {
 		if _, err := tc.patch(); !errors.Is(err, errNoFit) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v; want %q", tc, err, want)

@@ -16,12 +16,10 @@ import (
 	"fmt"
 	"go/version"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -96,16 +94,14 @@ func compile(overlay string, files map[string]string) error {
 // patch returns the text of each changed or added file, by its path below GOROOT/src.
 func (tc toolchain) patch() (map[string]string, error) {
 	release, _, _ := strings.Cut(tc.GOVERSION, " ")
-	all := maps.Clone(releases[version.Lang(release)])
-	if all == nil {
-		return nil, fmt.Errorf("%w: it needs %s, not %s", errNoFit, strings.Join(slices.Sorted(maps.Keys(releases)), " or "), tc.GOVERSION)
+	if version.Lang(release) != checkedRelease {
+		return nil, fmt.Errorf("%w: it needs %s, not %s", errNoFit, checkedRelease, tc.GOVERSION)
 	}
-	maps.Copy(all, edits)
 	if strings.HasPrefix(tc.GOROOT, tc.GOMODCACHE+string(filepath.Separator)) {
 		return nil, fmt.Errorf("%w: a toolchain in the module cache cannot be overlaid, so install %s itself", errNoFit, release)
 	}
 	files := make(map[string]string)
-	for name, list := range all {
+	for name, list := range edits {
 		source, err := os.ReadFile(filepath.Join(tc.GOROOT, "src", name))
 		if err == nil {
 			files[name], err = apply(string(source), list)

@@ -29,10 +29,10 @@
 //   - Goroutines never run at the same time, so data races need the race detector.
 //   - A goroutine that spins without a lock or a yield, or blocks in a system call, stops the
 //     simulation until a timeout in real time.
-//   - The overlay fits Go 1.26 and 1.27, and no toolchain that the go command has downloaded.
+//   - The overlay fits Go 1.27, and no toolchain that the go command has downloaded.
 //     RAFTSMAN_DRIVER=simulated makes any other Go an error.
 //
-// To move to a new Go release, add it to releases in simgo, and run "make test" and "make replay". If two
+// To move to a new Go release, change checkedRelease in simgo, and run "make test" and "make replay". If two
 // histories differ, look shortly before the first different line for something that depends on an
 // address, the collector or the kernel.
 package simtest

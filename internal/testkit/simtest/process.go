@@ -47,8 +47,7 @@ func (s Simulation) Run(output io.Writer) (err error) {
 	}
 	cmd := command(s.Test, s.Timeout, output, append([]string{
 		fmt.Sprint(seedVariable, "=", s.Seed), fmt.Sprint("RAFTSMAN_SEED=", s.Seed), "TMPDIR=" + tmp, "TZ=UTC", "GOMAXPROCS=1", "GOGC=200",
-		logVariable + "=" + logMode,                                  // always defined, because some tests walk the environment
-		"GRPC_GO_EXPERIMENTAL_HTTP_FRAMER_READ_BUFFER_POOLING=false", // or gRPC reads from the socket's descriptor
+		logVariable + "=" + logMode, // always defined, because some tests walk the environment
 	}, s.Env...)...)
 	cmd.ExtraFiles = []*os.File{dir}
 	return run(cmd, s.Timeout/6)

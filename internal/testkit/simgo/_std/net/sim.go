@@ -2,6 +2,7 @@ package net
 
 import (
 	"context"
+	"internal/stringslite"
 	"runtime"
 	"syscall"
 	"time"
@@ -71,6 +72,13 @@ func (s *simFD) open(laddr, raddr Addr) (*netFD, error) {
 	fd := &netFD{family: syscall.AF_INET, sotype: syscall.SOCK_STREAM, net: "tcp", sim: s, laddr: laddr, raddr: raddr}
 	fd.pfd.Sysfd, fd.pfd.IsStream, fd.pfd.ZeroReadIsEOF = simOptions, true, true
 	return fd, nil
+}
+
+// simReadsDescriptor reports whether the caller of SyscallConn is gRPC's reader, which would bypass the simulated
+// socket. It uses Read if it is refused. Other callers only set options, and some cannot do without.
+func simReadsDescriptor() bool {
+	_, file, _, _ := runtime.Caller(2)
+	return stringslite.HasSuffix(file, "/readyreader/ready_reader.go")
 }
 
 // simCause removes an OpError, because the caller adds its own.

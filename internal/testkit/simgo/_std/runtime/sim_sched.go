@@ -22,7 +22,6 @@ var sim struct {
 
 	order    simRand // for the order of goroutines, timers and select cases
 	program  simRand // for math/rand and crypto/rand
-	hashKeys simRand // used before the seed is known
 	mapRand  uint64  // constant during a turn, so a cache that the collector empties shifts no random number
 	pointers uint64  // the number of pointers that were hashed
 }
