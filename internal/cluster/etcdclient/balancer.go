@@ -55,7 +55,13 @@ func (p *policy) newClient(cfg clientv3.Config) (*clientv3.Client, error) {
 		grpc.WithDefaultServiceConfig(fmt.Sprintf(`{"loadBalancingConfig":[{%q:{"Key":%d,"KeepNames":%t}}]}`, balancerName, key, p.keepNames)),
 		grpc.WithChainUnaryInterceptor(p.noteReadable, moveReads), grpc.WithChainStreamInterceptor(moveStreams),
 	}, cfg.DialOptions...)
-	return clientv3.New(cfg)
+	client, err := clientv3.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	// The client would wait for its first request, and until then nobody would know which members work.
+	client.ActiveConnection().Connect()
+	return client, nil
 }
 
 type builder struct{}
