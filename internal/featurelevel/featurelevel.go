@@ -69,6 +69,8 @@ const (
 	Registry = 8
 	// TokenGroups has ACLs for the groups that tokens name, and logouts. Earlier releases ignore both.
 	TokenGroups = 8
+	// EtcdStorage has the storage format of etcd 3.7 in the embedded etcd.
+	EtcdStorage = 9
 )
 
 // Node is a node as its level is judged.

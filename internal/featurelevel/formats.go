@@ -24,6 +24,8 @@ package featurelevel
 //   - Schema registry (registry/catalog/catalog.go): 1, from level 8. The registry responds with 503, and health says
 //     why.
 //   - etcd values (cluster/doc.go): 1, in meta. The node refuses the format. Unknown keys are kept.
+//   - The embedded etcd's data (cluster/etcdmember/version.go): that of etcd 3.6, and of 3.7 from level 9. The node does
+//     not start.
 //   - Backups (backup/format.go): 1; 2 with transactions; 3 for encrypted locations; 4 with share groups. They are
 //     refused.
 //   - Torture histories (torture/history/history.go): 1. They are refused.

@@ -3,4 +3,4 @@
 package featurelevel
 
 // Known is the highest level that this program knows.
-const Known = Protection
+const Known = EtcdStorage

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -80,7 +81,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	stop, err := c.runEtcd(ctx, tls)
+	etcd, stop, err := c.runEtcd(ctx, tls)
 	if err != nil {
 		return err
 	}
@@ -97,6 +98,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	if err := c.awaitPeers(ctx); err != nil {
 		return err
+	}
+	// Once is enough: after a raise of the level, etcd's format changes with the next start.
+	if err := etcdmember.FollowLevel(ctx, etcd.Server, c.Nodes[0].node.FeatureLevel()); err != nil {
+		c.log.Warn("etcd keeps its storage format until the next start", "err", err)
 	}
 	return c.writeProfile()
 }

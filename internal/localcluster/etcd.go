@@ -18,15 +18,15 @@ import (
 )
 
 // runEtcd starts etcd, and supervises it until stop if it uses TLS.
-func (c *Cluster) runEtcd(ctx context.Context, tls *etcdmember.TLS) (stop func(), err error) {
-	etcd, err := c.startEtcd(ctx, tls)
+func (c *Cluster) runEtcd(ctx context.Context, tls *etcdmember.TLS) (etcd *embed.Etcd, stop func(), err error) {
+	etcd, err = c.startEtcd(ctx, tls)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if tls == nil {
-		return etcd.Close, nil
+		return etcd, etcd.Close, nil
 	}
-	return c.superviseEtcd(ctx, etcd, tls), nil
+	return etcd, c.superviseEtcd(ctx, etcd, tls), nil
 }
 
 // superviseEtcd restarts etcd when the trusted CAs have changed, which it reads only at its start,

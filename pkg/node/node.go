@@ -108,6 +108,9 @@ func (n *Node) ClusterID() string { return n.dir.ID.ClusterID }
 // none. It is called once the node is ready.
 func (n *Node) EtcdID() uint64 { return n.store.View().EtcdClusterID }
 
+// FeatureLevel is the cluster's feature level, as far as the node knows it.
+func (n *Node) FeatureLevel() int { return n.store.View().Level.Level }
+
 // EtcdMembers says what decommissions mean for an etcd that the nodes run themselves:
 // whether this node is to have no member of it, and the names of the members of
 // decommissioned nodes that hold nothing any more, its own perhaps, and of other nodes in

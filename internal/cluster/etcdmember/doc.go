@@ -27,6 +27,7 @@
 //   - A learner answers no clients, so its endpoint is used once it was promoted.
 //   - etcd takes one learner at a time: the third node waits until the second was
 //     promoted. A lock in etcd keeps two nodes from both being the third.
+//   - etcd's storage format follows the feature level, not the binary (version.go).
 //   - A silent member is never removed automatically.
 //
 // # Denied members

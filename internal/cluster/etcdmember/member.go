@@ -58,6 +58,8 @@ type Config struct {
 	// Node is the node's id as long as it is registered with it; 0 when it is not. nil:
 	// always. It must not block.
 	Node func() int32
+	// Level is the cluster's feature level; 0 when it is not known yet. nil: the highest. It must not block.
+	Level func() int
 	// AskSeeds returns the members of those Seeds that belong to this cluster. It is nil without seeds.
 	AskSeeds func(context.Context) []Whereabouts
 	Seeds    string
@@ -315,7 +317,10 @@ func (m *Membership) start(state, initial string) error {
 		m.tls.Apply(cfg)
 		trusted, _ = os.ReadFile(m.tls.CA) // etcd reports an error
 	}
-	e, closePeers, err := m.tls.startEtcd(cfg)
+	if err := HoldSoleVersion(cfg.Dir); err != nil {
+		return err
+	}
+	e, closePeers, err := m.tls.startEtcd(cfg, m.level)
 	if err != nil {
 		return fmt.Errorf("start etcd on %s and %s: %w", client.Host, peer.Host, err)
 	}

@@ -18,6 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -32,6 +33,7 @@ type one struct {
 
 	from  atomic.Uint64            // what Config.EtcdID says
 	id    atomic.Int32             // what Config.Node says
+	level atomic.Int32             // what Config.Level says
 	leave atomic.Bool              // what Config.Retired says
 	gone  atomic.Pointer[[]string] // of these
 }
@@ -45,6 +47,8 @@ func newOne(t *testing.T, dir string) *one {
 	}
 	o := &one{cfg: Config{FS: vfs.OS, DataDir: dir, Cluster: "default", Prefix: "/raftsman", ClientPort: ports[0], PeerPort: ports[1]}}
 	o.cfg.EtcdID, o.cfg.Node = o.from.Load, o.id.Load
+	o.level.Store(featurelevel.Known)
+	o.cfg.Level = func() int { return int(o.level.Load()) }
 	o.cfg.Retired = func() (bool, []string) {
 		if names := o.gone.Load(); names != nil {
 			return o.leave.Load(), *names

@@ -21,21 +21,19 @@ import (
 // peerReadTimeout is etcd's own limit for a request, which can carry a snapshot.
 const peerReadTimeout = 5 * time.Minute
 
-// startEtcd starts a member. etcd has no hook to refuse a peer's certificate, so with TLS.Admit
-// its peer port is served here. Call closePeers after the member has stopped. t may be nil.
-func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), err error) {
+// startEtcd starts a member, and serves its peer port: etcd has no hooks to refuse a peer's certificate
+// or to hold its version. Call closePeers after the member has stopped. t may be nil.
+func (t *TLS) startEtcd(cfg *embed.Config, level func() int) (e *embed.Etcd, closePeers func(), err error) {
 	addr := cfg.ListenPeerUrls[0]
-	if t == nil || t.Admit == nil || addr.Scheme != "https" {
-		e, err = embed.StartEtcd(cfg)
-		return e, func() {}, err
-	}
-	secure, err := cfg.PeerTLSInfo.ServerConfig()
-	if err != nil {
-		return nil, nil, err
-	}
-	client, err := cfg.PeerTLSInfo.ClientConfig()
-	if err != nil {
-		return nil, nil, err
+	secured := addr.Scheme == "https"
+	var secure, client *tls.Config
+	if secured {
+		if secure, err = cfg.PeerTLSInfo.ServerConfig(); err != nil {
+			return nil, nil, err
+		}
+		if client, err = cfg.PeerTLSInfo.ClientConfig(); err != nil {
+			return nil, nil, err
+		}
 	}
 	addr.Scheme = "http" // etcd's TLS listener ends at its first error, even if the process is only short of descriptors
 	ln, err := rafthttp.NewListener(addr, nil)
@@ -48,16 +46,25 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 		return nil, nil, err
 	}
 	server := &http.Server{
-		Handler: guardPeers(e), ReadTimeout: peerReadTimeout, ErrorLog: log.New(io.Discard, "", 0),
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, peerConnKey{}, c) },
+		Handler:     reportHeldVersion(e.Server, level, etcdhttp.NewPeerHandler(e.GetLogger(), e.Server)),
+		ReadTimeout: peerReadTimeout,
+		ErrorLog:    log.New(io.Discard, "", 0),
 	}
 	var serving sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	switch {
+	case secured && t.Admit != nil:
+		ln = peerListener{ln, secure, t.Admit}
+		server.Handler = guardPeers(e, server.Handler)
+		server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, peerConnKey{}, c) }
+		serving.Go(func() { t.isolateDenied(ctx, e.Server, client) })
+	case secured:
+		ln = tls.NewListener(ln, secure)
+	}
 	serving.Go(func() {
-		_ = server.Serve(peerListener{ln, secure, t.Admit}) // it fails only when it is closed, or cannot accept any more
+		_ = server.Serve(ln) // it fails only when it is closed, or cannot accept any more
 		e.Server.HardStop()
 	})
-	ctx, cancel := context.WithCancel(context.Background())
-	serving.Go(func() { t.isolateDenied(ctx, e.Server, client) })
 	return e, func() {
 		cancel()
 		server.Close()
@@ -65,8 +72,7 @@ func (t *TLS) startEtcd(cfg *embed.Config) (e *embed.Etcd, closePeers func(), er
 	}, nil
 }
 
-func guardPeers(e *embed.Etcd) http.HandlerFunc {
-	next := etcdhttp.NewPeerHandler(e.GetLogger(), e.Server)
+func guardPeers(e *embed.Etcd, next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		conn := r.Context().Value(peerConnKey{}).(*peerConn)
 		refused := conn.admit()

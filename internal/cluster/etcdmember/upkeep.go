@@ -144,6 +144,9 @@ func (m *Membership) upkeep(whole context.Context, cli *clientv3.Client) (busy b
 	}
 	leave, retired := m.wishes()
 	var refused []error // what may be possible once something else was done
+	if e := m.server(); e != nil {
+		refused = append(refused, FollowLevel(ctx, e.Server, m.level()))
+	}
 	for _, one := range list.Members {
 		if one.Name != "" && slices.Contains(retired, one.Name) {
 			err := m.retire(ctx, cli, one, voters(list.Members))

@@ -57,6 +57,7 @@ type Node interface {
 	ID() int32
 	ClusterID() string
 	EtcdID() uint64
+	FeatureLevel() int
 	Registered() bool
 	HTTPAdvertised() (string, error)
 	EtcdMembers() (leave bool, members []string)
@@ -109,7 +110,7 @@ func (s *Session) enter(ctx context.Context) error {
 	if s.member, err = etcdmember.Open(etcdmember.Config{
 		FS: vfs.OS, DataDir: o.DataDir, Cluster: o.Cluster, Prefix: o.Prefix, ClientPort: o.EtcdClientPort, PeerPort: o.EtcdPeerPort,
 		Logger: o.Logger, Board: o.Board, OnFatal: o.OnEtcdFatal, Retired: s.retired, EtcdID: s.etcdID, Node: s.registered,
-		Seeds: o.Seeds, AskSeeds: o.AskSeeds,
+		Level: s.level, Seeds: o.Seeds, AskSeeds: o.AskSeeds,
 	}); err != nil {
 		return err
 	}
@@ -269,6 +270,14 @@ func (s *Session) etcdID() uint64 {
 		return (*n).EtcdID()
 	}
 	return s.lastEtcd
+}
+
+// level is the cluster's feature level, or 0 until the node is ready.
+func (s *Session) level() int {
+	if n := s.node.Load(); n != nil {
+		return (*n).FeatureLevel()
+	}
+	return 0
 }
 
 // registered is the node's id, or 0 until etcd knows that this process has it.

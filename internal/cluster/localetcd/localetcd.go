@@ -50,6 +50,9 @@ func Start(ctx context.Context, addr, dir string, opts Options) (*embed.Etcd, er
 			return nil, fmt.Errorf("create etcd's database: %w", err)
 		}
 	}
+	if err := etcdmember.HoldSoleVersion(dir); err != nil {
+		return nil, err
+	}
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("start etcd on %s: %w", addr, err)
