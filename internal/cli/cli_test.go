@@ -67,7 +67,7 @@ var commandCases = []commandCase{
 	{path: "partition move", json: "orders/0 --to 1,2,3 -o json", fails: "orders/0 --to 1,1"},
 	{path: "node list", json: "-o json", fails: "--http {dead}"},
 	{path: "node describe", json: "1 -o json", fails: "7"},
-	{path: "node may-stop", json: "3 --wait 1m -o json", fails: "7"},
+	{path: "node may-stop", json: "3 --timeout 1m -o json", fails: "7"},
 	{path: "node drain", json: "3 -o json", fails: "three"},
 	{path: "node undrain", json: "3 -o json", fails: "0"},
 	{path: "node decommission", json: "3 --force --no-wait --id gone -o json", fails: "3 --no-wait --id gone"},

@@ -76,10 +76,10 @@ func explainErrors(cmd *cobra.Command) {
 		switch {
 		case err == nil || exitcode.Chosen(err) || slices.Contains(ownExitCodes, name):
 		case errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EISDIR)):
-			err = exitcode.Permanent(exitcode.Usage, err)
+			err = exitcode.With(exitcode.Usage, err)
 		case cmdutil.Permanent(err):
-			err = exitcode.Permanent(exitcode.Refused, err)
+			err = exitcode.With(exitcode.Refused, err)
 		}
-		return cmdutil.CompatibleExit(err)
+		return err
 	}
 }

@@ -23,11 +23,11 @@ func TestHealthWaits(t *testing.T) {
 		fmt.Fprintf(w, `{"state":%q}`, state)
 	}))
 	defer node.Close()
-	for wait, want := range map[string]string{"0": "degraded", "1ms": "degraded", "1h": "healthy"} {
+	for flag, want := range map[string]string{"--timeout=0": "healthy", "--timeout=1ms": "degraded", "--timeout=1h": "healthy", "--output=table": "degraded"} {
 		degraded.Store(3)
-		out, err := execute(t, "cluster", "health", "--http", node.URL, "--wait", wait)
+		out, err := execute(t, "cluster", "health", "--http", node.URL, flag)
 		if !strings.Contains(out, want) || (err == nil) != (want == "healthy") {
-			t.Errorf("--wait %s: %q, %v", wait, out, err)
+			t.Errorf("%s: %q, %v", flag, out, err)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func checkInvalidLines(t *testing.T) {
 }
 
 func checkTopicConveniences(t *testing.T) {
-	expectLine(t, 0, "", "topic create orders-1 --validate-only", "can be created")
+	expectLine(t, 0, "", "topic create orders-1 --dry-run", "can be created")
 	expectLine(t, 0, "", "topic create orders-1 orders-2 orders -p 2 -r 1 -c retention.ms=7d", "created orders-1")
 	expectLine(t, 0, "", "topic describe orders-*", "604800000 = 7d", "orders-2")
 	expectLine(t, exitcode.Refused, "", "topic create none -p 0", "INVALID_PARTITIONS")
@@ -189,7 +189,7 @@ func checkConfigCommands(t *testing.T) {
 	}
 	shows("cluster config set log.retention.ms=14d", "set log.retention.ms=1209600000")
 	shows("cluster config set log.retention.ms 30d --node 1", "set")
-	shows("cluster config unset log.retention.ms --node 1 --validate-only", "would unset")
+	shows("cluster config unset log.retention.ms --node 1 --dry-run", "would unset")
 	shows("cluster config get", "30d node 1")
 	shows("cluster config unset log.retention.ms --node 1", "unset")
 	shows("cluster config get log.retention.ms", "14d cluster 1")

@@ -82,14 +82,14 @@ func TestCommandsOfMirrors(t *testing.T) {
 	expect(exitcode.Refused, create+"wrong", "was not created", "SASL")
 	expect(exitcode.Refused, create+"missing", "was not created", "missing.yaml")
 	expect(exitcode.Usage, "mirror create old --from user:"+password+"@kafka:9092")
-	expect(exitcode.Refused, create+"guest --validate-only", "orders: the mirror's user may not read it", "disk needed unknown")
-	expect(exitcode.Refused, create+"admin --validate-only --topics *,typo", "3 topics, 4 partitions", "taken: a topic with this name exists",
+	expect(exitcode.Refused, create+"guest --dry-run", "orders: the mirror's user may not read it", "disk needed unknown")
+	expect(exitcode.Refused, create+"admin --dry-run --topics *,typo", "3 topics, 4 partitions", "taken: a topic with this name exists",
 		"collides with that of topic a_b", "typo: no topic", "table: delete.retention.ms is 1000", "guest: this SCRAM user", "add --acls", "quotas are not copied")
-	expect(0, create+"admin --validate-only --exclude taken,a.*,table", "2 topics, 3 partitions")
+	expect(0, create+"admin --dry-run --exclude taken,a.*,table", "2 topics, 3 partitions")
 	expect(exitcode.Usage, create+"admin --exclude [", "--exclude")
-	expect(0, create+"admin --validate-only --topics payments", "disk needed 0")
-	expect(exitcode.Refused, create+"admin --validate-only --topics payments --config remote.storage.enable=true", "cannot be tiered")
-	expect(0, create+"admin --validate-only --topics payments --acls", "is copied for each mirrored topic only", "this cluster is not secured")
+	expect(0, create+"admin --dry-run --topics payments", "disk needed 0")
+	expect(exitcode.Refused, create+"admin --dry-run --topics payments --config remote.storage.enable=true", "cannot be tiered")
+	expect(0, create+"admin --dry-run --topics payments --acls", "is copied for each mirrored topic only", "this cluster is not secured")
 	expect(0, "mirror status", "no mirrors")
 
 	try(mirrorCases[:5])

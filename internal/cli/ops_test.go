@@ -268,14 +268,3 @@ func TestCompletion(t *testing.T) {
 		}
 	}
 }
-
-func TestMayStopSkipsOldNodes(t *testing.T) {
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
-	if _, errs, code := typed(t.Context(), "node may-stop 2 --http "+old.URL+","+startAPI(t, &nodeAPI{})); code != 0 {
-		t.Errorf("beside a new node: %d %s", code, errs)
-	}
-	if _, errs, code := typed(t.Context(), "node may-stop 2 --http "+old.URL); code != 1 || !strings.Contains(errs, "too old") {
-		t.Errorf("alone: %d %s", code, errs)
-	}
-}

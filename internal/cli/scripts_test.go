@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-// TestScripts runs what scripts for earlier releases rely on.
+// TestScripts runs what scripts rely on.
 func TestScripts(t *testing.T) {
 	clitest.ClearEnv(t)
 	n := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.DrainTimeout = -1 }).Member(1).Node
@@ -54,33 +54,33 @@ func TestScripts(t *testing.T) {
 			t.Errorf("stored %.20q, %d bytes", got, len(got))
 		}
 	})
-	t.Run("settings for another program or machine", func(t *testing.T) {
-		t.Setenv("RAFTSMAN_SECRET", "x")
-		t.Setenv("RAFTSMAN_ARCH", "arm64") // near "rack" only by a swap
-		expectLine(t, 0, "", "config print --etcd-cacert "+filepath.Join(t.TempDir(), "ca.pem"), "did you mean RAFTSMAN_SECURE?", "would refuse")
+	t.Run("settings for another machine", func(t *testing.T) {
+		expectLine(t, 0, "", "config print --etcd-cacert "+filepath.Join(t.TempDir(), "ca.pem"), "would refuse")
+	})
+	t.Run("printed defaults are the real ones", func(t *testing.T) {
+		cfg := node.Config{DataDir: t.TempDir(), MemoryLimit: 256 << 20}.WithDefaults()
+		line := "config print -o json --memory-limit 256MiB --wal-size-limit 2GiB --data-dir " + cfg.DataDir
+		for name, want := range map[string]int64{
+			"compaction-memory": cfg.CompactionMemory, "segment-bytes": cfg.SegmentBytes, "shards-per-node": int64(cfg.ShardsPerNode), "wal-size-limit": 2 << 30,
+		} {
+			expectWords(t, line, fmt.Sprintf(`%q, "value": "%d"`, name, want))
+		}
+	})
+	t.Run("a misspelt variable", func(t *testing.T) {
+		t.Setenv("RAFTSMAN_UNRELATED", "x")
+		expectLine(t, 0, "", "config print")
+		t.Setenv("RAFTSMAN_SECRUE", "true")
+		expectLine(t, exitcode.Usage, "", "config print", "did you mean RAFTSMAN_SECURE?")
 	})
 	t.Run("exit codes", func(t *testing.T) {
 		absent := filepath.Join(t.TempDir(), "absent")
-		for line, codes := range map[string][2]int{ // without and with RAFTSMAN_COMPAT
-			"topic describe absent": {3, 1}, "topic create a -p 0": {3, 1}, "ops describe absent": {3, 1}, "node describe 9": {3, 1},
-			"produce a --file " + absent: {2, 1}, "debug wal " + absent: {2, 1}, "topic create a -c retention.ms=soon": {2, 1},
-			"node drain 9": {3, 3}, "produce a --acks 2": {2, 2}, "config print --config " + absent: {2, 2},
+		for line, code := range map[string]int{
+			"topic describe absent": 3, "topic create a -p 0": 3, "ops describe absent": 3, "node describe 9": 3,
+			"produce a --file " + absent: 2, "debug wal " + absent: 2, "topic create a -c retention.ms=soon": 2,
+			"node drain 9": 3, "produce a --acks 2": 2, "config print --config " + absent: 2,
 		} {
-			for compat, code := range codes {
-				t.Setenv("RAFTSMAN_COMPAT", fmt.Sprint(compat))
-				expectLine(t, code, "", line)
-			}
+			expectLine(t, code, "", line)
 		}
-	})
-	t.Run("RAFTSMAN_COMPAT", func(t *testing.T) {
-		t.Setenv("RAFTSMAN_USER", "service")
-		t.Setenv("RAFTSMAN_PROFILE", "staging")
-		expectLine(t, exitcode.Usage, "", "topic list")
-		t.Setenv("RAFTSMAN_COMPAT", "1")
-		stores(t, 0, "x\n\n \n", "", "x\n\n \n")
-		const keyed = "k=x\nno key\nk=y\n"
-		stores(t, exitcode.Failed, keyed, "--key-separator = -o json", "x\ny\n", "line 2", `"failed": 1`)
-		stores(t, exitcode.Failed, "", "--key-separator = --file "+saved(t, keyed), "x\ny\n")
 	})
 }
 

@@ -35,9 +35,8 @@ func groupByTask(root *cobra.Command) {
 	}
 }
 
-// flagAliases are other spellings of a flag: those of a release, and those of Kafka's tools.
+// flagAliases are the spellings of Kafka's tools.
 var flagAliases = map[string]string{
-	"validate-only":     "dry-run",
 	"bootstrap-server":  "brokers",
 	"bootstrap-servers": "brokers",
 	"broker-list":       "brokers",
@@ -46,11 +45,10 @@ var flagAliases = map[string]string{
 // acceptAliases lets a command take other spellings of its flags. Its help does not show them.
 func acceptAliases(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	own := flags.GetNormalizeFunc()
-	flags.SetNormalizeFunc(func(f *pflag.FlagSet, name string) pflag.NormalizedName {
-		return own(f, cmp.Or(flagAliases[name], name))
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(flagAliases[name], name))
 	})
-	if output := flags.Lookup("output"); output != nil && cmp.Or(flags.Lookup("format"), output) == output { // with both, --json is ambiguous
+	if output := flags.Lookup("output"); output != nil && flags.Lookup("format") == nil { // with both, --json is ambiguous
 		cmdutil.Shortcut(flags, "json", output.Name, "json")
 	}
 }
@@ -58,7 +56,7 @@ func acceptAliases(cmd *cobra.Command) {
 // flagEquivalents are flags that cannot be aliases, with the flag that a command must have for the advice.
 var flagEquivalents = map[string]struct{ needs, advice string }{
 	"json":            {"format", "use --format json for the input, or -o json for the result"},
-	"wait":            {"timeout", "the command waits by default, and --timeout says how long"},
+	"wait":            {"timeout", "use --timeout to say how long to wait"},
 	"execute":         {"dry-run", "the command acts unless you give --dry-run"},
 	"from-beginning":  {"to", "use --to start"},
 	"to-earliest":     {"to", "use --to start"},

@@ -39,7 +39,7 @@ func TestCommandsShareOneVocabulary(t *testing.T) {
 			t.Errorf("%s is in no section of the help: add it to tasks", cmd.CommandPath())
 		}
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if ours := preferred(flags, f.Name); ours != "" && (!f.Hidden || cmd.Flag(ours) == nil) {
+			if ours := preferred(flags, f.Name); ours != "" {
 				t.Errorf("%s --%s: use --%s", cmd.CommandPath(), f.Name, ours)
 			}
 			if previews.MatchString(f.Usage) && cmd.Flag("dry-run") == nil {
@@ -60,13 +60,13 @@ func TestTablesShareOneVocabulary(t *testing.T) {
 		"IN SYNC": "ISR, IN-SYNC", "LEADER": "LED BY", "SIZE": "BYTES", "NODE": "BROKER", "CLIENT-ID": "CLIENT, CLIENT ID",
 		"STATE": "STATUS", "SOURCE": "ORIGIN", "SETTING": "CONFIG, KEY", "the kind of thing that it names": "NAME",
 	}
-	heading, released := regexp.MustCompile(`(Heading\(w, |\[\]string\{)"?[A-Zo].*`), regexp.MustCompile(`Column\(("[^"]+"), "[^"]+"\)`)
+	heading := regexp.MustCompile(`(Heading\(w, |\[\]string\{)"?[A-Zo].*`)
 	files, _ := filepath.Glob("*cmd/*.go")
 	seen := 0
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		expect.NoError(t, err)
-		for _, line := range heading.FindAllString(released.ReplaceAllString(string(source), "$1"), -1) {
+		for _, line := range heading.FindAllString(string(source), -1) {
 			seen++
 			for name := range strings.SplitSeq(line, `"`) {
 				if ours := preferred(columns, name); ours != "" {

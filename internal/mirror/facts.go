@@ -37,9 +37,6 @@ func statusLoss(v *cluster.View, status report.Mirror, local map[string][]report
 		return report.Loss{}
 	}
 	f := facts(v, m, local, o.Reading, o.measure)
-	if f.Reading == nil {
-		f.Reading = loss.ReadingOf(status)
-	}
 	if o.SourceError != "" {
 		f.Fault = loss.SourceUnreadable
 	} else if firstError(keyFindings(v, status.Name)) != nil {

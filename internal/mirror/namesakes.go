@@ -32,7 +32,7 @@ func (r *round) accountForNamesakes(ctx context.Context) {
 	}
 }
 
-// gatherCopies gets nothing from a node that is down or of an earlier release. One replica of a partition suffices.
+// gatherCopies gets nothing from a node that is down. One replica of a partition suffices.
 func (s *Service) gatherCopies(ctx context.Context, topics []string) []copiedEnds {
 	if len(topics) == 0 {
 		return nil

@@ -22,8 +22,8 @@ type observation struct {
 	Groups       []report.Group   `json:"groups,omitempty"`
 	GroupsRead   bool             `json:"groups_read,omitempty"`
 	Findings     []report.Finding `json:"findings,omitempty"`
-	Reading      *loss.Reading    `json:"reading,omitempty"` // an earlier release sends none
-	SettingsLoss []settingLoss    `json:"settings_loss"`     // an earlier release sends none
+	Reading      *loss.Reading    `json:"reading,omitempty"`
+	SettingsLoss []settingLoss    `json:"settings_loss"`
 	// Ends are the last known ones of paused, promoting and promoted topics.
 	Ends  source.Ends `json:"ends,omitempty"`
 	Fresh bool        `json:"fresh,omitempty"` // the source has just reported Ends

@@ -11,18 +11,13 @@ const maxName = 300
 
 // Nearest returns the name that is fewest edits away, or "" if none is near. It suits a fixed
 // vocabulary, such as flags.
-func Nearest(name string, names []string) string { return nearest(name, names, 1) }
-
-// NearestWithoutSwaps is Nearest, but counts a swap of neighbours as two edits.
-func NearestWithoutSwaps(name string, names []string) string { return nearest(name, names, 2) }
-
-func nearest(name string, names []string, swapCost int) string {
+func Nearest(name string, names []string) string {
 	best, least := "", max(2, len(name)/3)+1
 	for _, n := range names {
 		if len(name) > maxName || max(len(n)-len(name), len(name)-len(n)) >= least {
 			continue
 		}
-		if d := edits(name, n, swapCost); d < least {
+		if d := edits(name, n); d < least {
 			best, least = n, d
 		}
 	}
@@ -31,7 +26,7 @@ func nearest(name string, names []string, swapCost int) string {
 
 // NearestName is Nearest for names that people choose, of which more than half must be right.
 func NearestName(name string, names []string) string {
-	if near := Nearest(name, names); near != "" && edits(name, near, 1)*2 < len(name) {
+	if near := Nearest(name, names); near != "" && edits(name, near)*2 < len(name) {
 		return near
 	}
 	return ""
@@ -45,7 +40,7 @@ var word = regexp.MustCompile(`[A-Za-z]+|[^A-Za-z]+`)
 func Misspelt(name string, names []string) string {
 	typed := word.FindAllString(name, -1)
 	for _, n := range names {
-		if len(name) > maxName || max(len(n)-len(name), len(name)-len(n)) > 1 || edits(name, n, 1) != 1 {
+		if len(name) > maxName || max(len(n)-len(name), len(name)-len(n)) > 1 || edits(name, n) != 1 {
 			continue
 		}
 		words := word.FindAllString(n, -1)
@@ -68,7 +63,7 @@ func misspeltWord(typed, meant string) bool {
 }
 
 // edits counts insertions, deletions, substitutions and swaps of neighbours.
-func edits(a, b string, swapCost int) int {
+func edits(a, b string) int {
 	older, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -80,7 +75,7 @@ func edits(a, b string, swapCost int) int {
 			if row[j] = 1 + min(last[j-1], last[j], row[j-1]); a[i-1] == b[j-1] {
 				row[j] = last[j-1]
 			} else if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], older[j-2]+swapCost)
+				row[j] = min(row[j], older[j-2]+1)
 			}
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/torture/history"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // admin creates topics, uses and deletes them, and deletes records.
@@ -212,7 +212,7 @@ func (r *run) verify(ctx context.Context) error {
 }
 
 // differ is how a comparison ends that has found these.
-func differ(found []node.Difference) history.Event {
+func differ(found []integrity.Difference) history.Event {
 	e := history.Event{Is: history.OK, Differences: len(found)}
 	if len(found) > 0 {
 		b, _ := json.Marshal(found[0])
@@ -222,7 +222,7 @@ func differ(found []node.Difference) history.Event {
 }
 
 // compare returns the differences, without those that it has repaired.
-func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference, err error) {
+func (r *run) compare(ctx context.Context, repair bool) (found []integrity.Difference, err error) {
 	placed, err := r.placed(ctx)
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 	if r.has.shareGroups {
 		topics = append(topics, r.deadLetters().topic)
 	}
-	err = r.verifyCluster(ctx, node.VerifyOptions{Topics: topics, Repair: repair}, func(e node.VerifyEvent) {
+	err = r.verifyCluster(ctx, integrity.VerifyOptions{Topics: topics, Repair: repair}, func(e integrity.VerifyEvent) {
 		if e.Difference != nil && !e.Difference.Repaired {
 			found = append(found, *e.Difference)
 		}
@@ -246,7 +246,7 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 }
 
 // verifyCluster does what cluster verify does, and passes its events to each.
-func (r *run) verifyCluster(ctx context.Context, opts node.VerifyOptions, each func(node.VerifyEvent)) error {
+func (r *run) verifyCluster(ctx context.Context, opts integrity.VerifyOptions, each func(integrity.VerifyEvent)) error {
 	body, err := json.Marshal(opts)
 	if err != nil {
 		return err
@@ -262,7 +262,7 @@ func (r *run) verifyCluster(ctx context.Context, opts node.VerifyOptions, each f
 	}
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {
-		var e node.VerifyEvent
+		var e integrity.VerifyEvent
 		if err := lines.Decode(&e); err != nil {
 			return fmt.Errorf("the node's answer ended early: %w", err)
 		}

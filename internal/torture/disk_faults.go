@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/torture/history"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // Disk is what a node has stored, while the node is down.
@@ -65,7 +65,7 @@ func (r *run) harm(ctx context.Context, t shutter, rnd *rand.Rand, do func(Disk,
 			return err
 		}
 		// What a checksum proves damaged is mended as an operator would have it done.
-		var found []node.Difference
+		var found []integrity.Difference
 		_ = r.until(ctx, 20*time.Second, func() error {
 			differences, err := r.compare(ctx, true)
 			if err != nil {
@@ -77,7 +77,7 @@ func (r *run) harm(ctx context.Context, t shutter, rnd *rand.Rand, do func(Disk,
 			return nil
 		})
 		// Nobody can mend a divergence, and the records may be deleted before the last comparison.
-		found = slices.DeleteFunc(found, func(d node.Difference) bool { return d.Kind != node.KindDivergence })
+		found = slices.DeleteFunc(found, func(d integrity.Difference) bool { return d.Kind != integrity.KindDivergence })
 		if len(found) > 0 {
 			r.hist.End(r.hist.Begin(history.Event{Op: history.Verify}), differ(found))
 		}

@@ -22,9 +22,9 @@ import (
 
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // newRun is a run of which no phase has begun.
@@ -224,7 +224,7 @@ func TestNoFaults(t *testing.T) {
 // it may be deleted before the end; what can be is not.
 func TestDivergenceAfterHarm(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ kind, want string }{{node.KindDivergence, "[divergence]"}, {node.KindDamage, "[]"}} {
+	for _, c := range []struct{ kind, want string }{{integrity.KindDivergence, "[divergence]"}, {integrity.KindDamage, "[]"}} {
 		t.Run(c.kind, func(t *testing.T) {
 			ctx, over := context.WithCancel(t.Context())
 			asked := 0

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/torture/history"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // verifyObjects has the cluster check the objects of all topics, and records the run's use of the store.
@@ -14,11 +14,11 @@ func (r *run) verifyObjects(ctx context.Context, countSegments func() (uploaded,
 	var end history.Event
 	err := r.until(ctx, r.Recovery, func() error {
 		end = history.Event{Is: history.OK, Tiering: &history.Tiering{ColdReads: int(r.coldReads.Load())}}
-		return r.verifyCluster(ctx, node.VerifyOptions{}, func(e node.VerifyEvent) {
+		return r.verifyCluster(ctx, integrity.VerifyOptions{}, func(e integrity.VerifyEvent) {
 			switch d := e.Difference; {
-			case d != nil && (d.Kind == node.KindObjectMissing || d.Kind == node.KindObjectCorrupt):
+			case d != nil && (d.Kind == integrity.KindObjectMissing || d.Kind == integrity.KindObjectCorrupt):
 				end.Differences++
-				end.Text = cmp.Or(end.Text, differ([]node.Difference{*d}).Text)
+				end.Text = cmp.Or(end.Text, differ([]integrity.Difference{*d}).Text)
 			case e.Unnamed != nil:
 				end.Tiering.Unnamed++
 			case e.Done != nil:

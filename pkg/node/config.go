@@ -348,7 +348,7 @@ type Config struct {
 	OnDiskFailure func(error)
 	// FS is the file system beneath the data directory. Default: the
 	// operating system's.
-	FS FS
+	FS vfs.FS
 	// ObjectStore replaces the store that TieredStorage names. Default: none.
 	ObjectStore ObjectStore
 	// Dial connects to another node's PeerAdvertise. Default: TCP.
@@ -469,6 +469,13 @@ type Groups struct {
 const DefaultListener = "default"
 
 const defaultKafkaAddr = "127.0.0.1:9092"
+
+// WithDefaults returns the values that a node would use on this machine. It is for showing them: a node
+// that is given the result takes them as set, and does not adapt them.
+func (c Config) WithDefaults() Config {
+	c.setDefaults()
+	return c
+}
 
 func (c *Config) setDefaults() {
 	or(&c.Cluster, "default")

@@ -70,7 +70,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 		return err
 	}
 	cfg.board = new(jobs.Board) // the embedded etcd reports too
-	id, ok, err := Whose(vfs.OS, cfg.DataDir)
+	id, ok, err := datadir.Owner(vfs.OS, cfg.DataDir)
 	if err != nil && !ok {
 		return err
 	}

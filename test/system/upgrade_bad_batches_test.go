@@ -16,8 +16,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // TestUpgradeWithBadBatches: malformed batches that a release acknowledged stay on every
@@ -59,7 +59,7 @@ func TestUpgradeWithBadBatches(t *testing.T) {
 			for _, d := range v.Differences {
 				found = append(found, fmt.Sprint(d.Kind, " at ", d.Offset))
 			}
-			if code != 3 || !slices.Equal(found, []string{node.KindUnreadable + " at 1", node.KindUnreadable + " at 3"}) {
+			if code != 3 || !slices.Equal(found, []string{integrity.KindUnreadable + " at 1", integrity.KindUnreadable + " at 3"}) {
 				return fmt.Errorf("exit code %d, %q\n%s", code, found, stderr)
 			}
 			return nil

@@ -32,7 +32,7 @@ func exportSecurity(cmd *cobra.Command, client *kgo.Client, warn func(string)) (
 	var all enroll.Export
 	err := new(cmdutil.HTTPFlags).Call(cmd, http.MethodPost, enroll.PathExport, struct{}{}, &all)
 	if cmdutil.HasStatus(err, http.StatusNotFound) {
-		return nil, fmt.Errorf("%w; --security needs the address of an upgraded node in --http, not a gateway's", err)
+		return nil, fmt.Errorf("%w; --security needs the address of a node in --http, not a gateway's", err)
 	} else if err != nil {
 		return nil, fmt.Errorf("export the security state: %w", err)
 	}

@@ -28,7 +28,7 @@ func bindStore(f *pflag.FlagSet, o *backup.PlaceOptions) {
 }
 
 // announceStore says where the command is about to connect, and which of serve's variables it ignores.
-// Following them would send existing scripts' backups to the store of tiered storage.
+// Following them would send backups to the store of tiered storage.
 func announceStore(cmd *cobra.Command, where, endpoint string) {
 	kind := "S3"
 	if strings.HasPrefix(where, "azure:") {

@@ -301,7 +301,7 @@ func (g *gapResult) table(w io.Writer) {
 		return
 	}
 	fmt.Fprintln(w)
-	output.Heading(w, "PARTITION", "AFTER", "LASTED", output.Column("LEADER", "LED BY"))
+	output.Heading(w, "PARTITION", "AFTER", "LASTED", "LEADER")
 	for _, one := range g.Gaps {
 		leader := "?"
 		if one.Leader >= 0 {

@@ -58,7 +58,6 @@ Exit codes: 0 done; 2 usage; 3 refused, with the reason; 4 cancelled; 5 unfinish
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "show what would be done, and change nothing")
 	r.confirm.Bind(cmd)
 	r.bind(cmd)
-	r.To.SkipOldNodes = true
 	return cmd
 }
 
@@ -103,10 +102,7 @@ func (r *clusterResize) request(cmd *cobra.Command, method string, plan *health.
 		body = struct{}{}
 	}
 	err := r.To.Call(cmd, method, fmt.Sprintf("/cluster/resize/%d", r.size), body, plan)
-	switch {
-	case cmdutil.LacksRoute(err):
-		return exitcode.With(exitcode.Refused, errors.New("these nodes are too old to resize the cluster: name an upgraded one with --http, or use raftsman node decommission and undrain"))
-	case cmdutil.IsRefusal(err) && !cmdutil.HasStatus(err, http.StatusConflict), errors.As(err, new(*tls.CertificateVerificationError)):
+	if cmdutil.IsRefusal(err) && !cmdutil.HasStatus(err, http.StatusConflict) || errors.As(err, new(*tls.CertificateVerificationError)) {
 		return exitcode.With(exitcode.Refused, err)
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -156,7 +157,7 @@ func (f *restoreFlags) dial(p profile.Profile, from cmdutil.Origins, used []stri
 	if e.CACert == "" && e.Cert == "" && p.EtcdCert != "" && len(e.Endpoints) > 0 && strings.HasPrefix(e.Endpoints[0], "https://") {
 		e.CACert, e.Cert, e.Key = p.CA, p.EtcdCert, p.EtcdCert
 	}
-	return node.DialEtcd(*e, restoreAlive)
+	return etcdclient.Dial(etcdclient.Target(*e), restoreAlive)
 }
 
 // refusals says why the plan is not carried out without a further flag.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // gathered is what the nodes have said.
@@ -28,7 +28,7 @@ type gathered struct {
 func (f *restoreFlags) gather(cmd *cobra.Command) (*gathered, error) {
 	g := &gathered{asked: map[string]bool{}}
 	for _, dir := range f.dataDirs {
-		e, err := node.ReadEvidence(vfs.OS, dir, f.cluster, f.etcd.Prefix)
+		e, err := admin.ReadDump(vfs.OS, dir, f.cluster, f.etcd.Prefix)
 		if err != nil {
 			return nil, err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/pkg/node"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 )
 
 // Exit codes of cluster verify.
@@ -30,12 +30,12 @@ const (
 
 // verifyReport is what cluster verify shows.
 type verifyReport struct {
-	node.VerifyProgress
-	Complete    bool              `json:"complete"` // all of every replica was compared
-	Differences []node.Difference `json:"differences"`
-	NotListed   int               `json:"differences_not_listed"` // there were too many
-	Remaining   int               `json:"differences_remaining"`  // that were not repaired
-	Incomplete  []node.Incomplete `json:"incomplete"`
+	integrity.VerifyProgress
+	Complete    bool                   `json:"complete"` // all of every replica was compared
+	Differences []integrity.Difference `json:"differences"`
+	NotListed   int                    `json:"differences_not_listed"` // there were too many
+	Remaining   int                    `json:"differences_remaining"`  // that were not repaired
+	Incomplete  []integrity.Incomplete `json:"incomplete"`
 	unnamedReport
 	DataSkipped bool `json:"object_data_skipped,omitempty"`
 }
@@ -49,7 +49,7 @@ func newClusterVerify() *cobra.Command {
 	var (
 		to     cmdutil.HTTPFlags
 		format output.Format
-		opts   node.VerifyOptions
+		opts   integrity.VerifyOptions
 		quiet  bool
 	)
 	cmd := &cobra.Command{
@@ -104,7 +104,7 @@ differences, but a replica or the store could not be checked in full; 1 failed; 
 	return cmd
 }
 
-func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOptions, quiet bool) (*verifyReport, error) {
+func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts integrity.VerifyOptions, quiet bool) (*verifyReport, error) {
 	body, err := json.Marshal(opts)
 	if err != nil {
 		return nil, err
@@ -120,11 +120,11 @@ func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOption
 		_ = json.Unmarshal(text, &said) // some reasons are plain text
 		return nil, fmt.Errorf("POST /cluster/verify: %s: %s", resp.Status, cmp.Or(said.Text, output.FirstLine(text)))
 	}
-	report := &verifyReport{Differences: []node.Difference{}, Incomplete: []node.Incomplete{}, DataSkipped: opts.SkipObjectData}
+	report := &verifyReport{Differences: []integrity.Difference{}, Incomplete: []integrity.Incomplete{}, DataSkipped: opts.SkipObjectData}
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, maxVerifyLine)
 	for lines.Scan() {
-		var e node.VerifyEvent
+		var e integrity.VerifyEvent
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			return nil, fmt.Errorf("POST /cluster/verify: not what a raftsman node answers; is --http right? %w", err)
 		}
@@ -149,7 +149,7 @@ func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOption
 	return nil, fmt.Errorf("the node stopped before the verification finished: %w", cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
-func (r *verifyReport) add(d node.Difference) {
+func (r *verifyReport) add(d integrity.Difference) {
 	if !d.Repaired {
 		r.Remaining++
 	}
@@ -214,8 +214,8 @@ func (r *verifyReport) table(w io.Writer) {
 }
 
 // about says what is wrong with a copy, or what it is.
-func about(c node.Copy) string {
-	if c.Reason != "" || c.State != node.CopyIntact {
+func about(c integrity.Copy) string {
+	if c.Reason != "" || c.State != integrity.CopyIntact {
 		return c.Reason
 	}
 	return fmt.Sprintf("%d bytes, crc32c %08x, leader epoch %d", c.Bytes, c.CRC, c.Epoch)

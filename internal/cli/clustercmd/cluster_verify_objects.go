@@ -5,17 +5,17 @@ import (
 	"io"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/pkg/node"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 )
 
 // unnamedReport lists the first MaxDifferences unnamed objects, and counts all.
 type unnamedReport struct {
-	Unnamed      []node.UnnamedObject `json:"unnamed,omitempty"`
-	UnnamedCount int                  `json:"unnamed_objects,omitempty"`
-	UnnamedBytes int64                `json:"unnamed_bytes,omitempty"`
+	Unnamed      []integrity.UnnamedObject `json:"unnamed,omitempty"`
+	UnnamedCount int                       `json:"unnamed_objects,omitempty"`
+	UnnamedBytes int64                     `json:"unnamed_bytes,omitempty"`
 }
 
-func (r *unnamedReport) addUnnamed(o node.UnnamedObject) {
+func (r *unnamedReport) addUnnamed(o integrity.UnnamedObject) {
 	r.UnnamedCount++
 	r.UnnamedBytes += o.Bytes
 	if len(r.Unnamed) < MaxDifferences {
@@ -28,7 +28,7 @@ func (r *unnamedReport) unnamedTable(w io.Writer) {
 		return
 	}
 	fmt.Fprintln(w)
-	output.Heading(w, "UNNAMED OBJECT", output.Column("SIZE", "BYTES"))
+	output.Heading(w, "UNNAMED OBJECT", "SIZE")
 	for _, o := range r.Unnamed {
 		output.Cells(w, o.Name, o.Bytes)
 	}
@@ -38,12 +38,12 @@ func (r *unnamedReport) unnamedTable(w io.Writer) {
 	fmt.Fprintf(w, "No partition refers to these %d bytes. Keep them if a recovery has lost records; see docs/operations/recovery.md.\n", r.UnnamedBytes)
 }
 
-func isObject(d node.Difference) bool {
-	return d.Kind == node.KindObjectMissing || d.Kind == node.KindObjectCorrupt
+func isObject(d integrity.Difference) bool {
+	return d.Kind == integrity.KindObjectMissing || d.Kind == integrity.KindObjectCorrupt
 }
 
 // lostObjects shows the differences that concern objects. Their names are too long for columns.
-func lostObjects(w io.Writer, all []node.Difference) {
+func lostObjects(w io.Writer, all []integrity.Difference) {
 	for _, d := range all {
 		if isObject(d) && len(d.Copies) > 0 {
 			fmt.Fprintf(w, "\n%s: %s/%d, offsets %d-%d\n  cause: %s\n  do: %s\n", d.Kind, d.Topic, d.Partition, d.Offset, d.Last, d.Copies[0].Reason, d.Remedy)

@@ -40,8 +40,8 @@ docs/operations/troubleshooting.md explains each finding.`,
   raftsman cluster health --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if wait < 0 || wait > 0 && view.Watch {
-				return exitcode.Invalid(errors.New("--timeout and --wait take a positive duration, and exclude --watch"))
+			if wait > 0 && view.Watch {
+				return exitcode.Invalid(errors.New("give either --timeout or --watch"))
 			}
 			var r health.Report
 			return view.Run(cmd, func() (output.Frame, error) {

@@ -46,7 +46,7 @@ func newNodeList() *cobra.Command {
 }
 
 func nodeTable(w io.Writer, nodes []health.Node) {
-	output.Heading(w, output.Column("NODE", "ID"), output.Essential("KAFKA"), "HTTP", output.Minor("PEER"), "RACK", output.Essential("STATE"), output.Minor("VERSION"), "LEADS", "REPLICAS", output.Minor("STARTED"))
+	output.Heading(w, "NODE", output.Essential("KAFKA"), "HTTP", output.Minor("PEER"), "RACK", output.Essential("STATE"), output.Minor("VERSION"), "LEADS", "REPLICAS", output.Minor("STARTED"))
 	for _, n := range nodes {
 		output.Cells(w, n.Node.Node, output.OrDash(n.Kafka), output.OrDash(n.HTTP), output.OrDash(n.Peer), output.OrDash(n.Rack), stateTone(cmdutil.NodeState(n)), output.OrDash(n.Version), n.Leads, n.Replicas,
 			started(n.Started))

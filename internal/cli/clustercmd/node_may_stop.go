@@ -15,8 +15,6 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
-var errOldNodes = errors.New("these nodes are too old to say whether a node may stop: name an upgraded one with --http, or check that raftsman cluster health reports nothing")
-
 func newMayStop() *cobra.Command {
 	var (
 		to     cmdutil.HTTPFlags
@@ -62,12 +60,8 @@ waiting can help, and with 3 if it cannot. It reserves nothing: stop one node at
 
 // awaitMayStop asks until the node may stop, waiting cannot help, or the time is over.
 func awaitMayStop(cmd *cobra.Command, to cmdutil.HTTPFlags, node int32, ignore bool, wait time.Duration) (result httpapi.MayStop, err error) {
-	to.SkipOldNodes = true
 	for deadline := time.Now().Add(wait); ; {
 		err = to.Call(cmd, http.MethodGet, fmt.Sprintf("/nodes/%d/may-stop?ignore_permanent=%t", node, ignore), nil, &result)
-		if cmdutil.LacksRoute(err) {
-			return result, errOldNodes
-		}
 		passes := cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusServiceUnavailable) || errors.As(err, new(cmdutil.UnreachableError))
 		if !passes || !time.Now().Before(deadline) {
 			return result, err
@@ -86,7 +80,7 @@ func (f *OpFlags) warnBeforeDrain(cmd *cobra.Command, text string) {
 	if err == nil {
 		_, err = awaitMayStop(cmd, f.To, node, false, 0)
 	}
-	if cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusUnprocessableEntity) || errors.Is(err, errOldNodes) {
+	if cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusUnprocessableEntity) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
 	}
 }

@@ -17,13 +17,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 const (
@@ -45,22 +45,22 @@ type recoverFlags struct {
 
 // recoverResult is what it shows.
 type recoverResult struct {
-	Topic     string               `json:"topic"`
-	Partition int32                `json:"partition"`
-	Survivors []node.SurvivorState `json:"survivors"`
-	Chosen    int32                `json:"chosen"` // node; 0: no replica has survived
-	Missing   []node.Member        `json:"missing,omitempty"`
-	Recovered bool                 `json:"recovered"`
-	Leader    int32                `json:"leader,omitempty"`
+	Topic     string                `json:"topic"`
+	Partition int32                 `json:"partition"`
+	Survivors []admin.SurvivorState `json:"survivors"`
+	Chosen    int32                 `json:"chosen"` // node; 0: no replica has survived
+	Missing   []admin.Member        `json:"missing,omitempty"`
+	Recovered bool                  `json:"recovered"`
+	Leader    int32                 `json:"leader,omitempty"`
 	// HighWatermark of the new group.
 	HighWatermark int64 `json:"high_watermark,omitempty"`
 	// Uploaded is what tiered storage has beyond the chosen survivor.
-	Uploaded []node.UploadedRecords `json:"uploaded,omitempty"`
+	Uploaded []admin.UploadedRecords `json:"uploaded,omitempty"`
 
 	addrs map[int32]string // HTTP, by node
 	// other is what a node without a replica said: one such node decides if there are no
 	// survivors.
-	other node.SurvivorState
+	other admin.SurvivorState
 }
 
 func newPartitionRecover() *cobra.Command {
@@ -153,7 +153,7 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 	if err := f.to.GetJSON(cmd, "/cluster.json", &info); err != nil {
 		return nil, err
 	}
-	r := &recoverResult{Topic: topic, Partition: index, Survivors: []node.SurvivorState{}, addrs: make(map[int32]string)}
+	r := &recoverResult{Topic: topic, Partition: index, Survivors: []admin.SurvivorState{}, addrs: make(map[int32]string)}
 	var failed error
 	for _, n := range info.Nodes {
 		s, err := askSurvivor(cmd.Context(), n.HTTP, topic, index)
@@ -176,28 +176,28 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 		return r, nil
 	}
 	// In a split, the new shard has all that its source has of the partition.
-	newest := slices.MaxFunc(r.Survivors, func(a, b node.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
-	r.Survivors = slices.DeleteFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Shard != newest })
+	newest := slices.MaxFunc(r.Survivors, func(a, b admin.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
+	r.Survivors = slices.DeleteFunc(r.Survivors, func(s admin.SurvivorState) bool { return s.Shard != newest })
 	slices.SortFunc(r.Survivors, bestFirst)
 	for _, m := range r.Survivors[0].Members {
-		if !slices.ContainsFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Replica == m.Replica }) {
+		if !slices.ContainsFunc(r.Survivors, func(s admin.SurvivorState) bool { return s.Replica == m.Replica }) {
 			r.Missing = append(r.Missing, m)
 		}
 	}
 	return r, nil
 }
 
-func bestFirst(a, b node.SurvivorState) int {
+func bestFirst(a, b admin.SurvivorState) int {
 	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), len(a.Lacking)-len(b.Lacking),
 		cmp.Compare(b.Recopies, a.Recopies), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
 }
 
 // choose returns the survivor that the operator named, or the best one; without any the
 // node that is to decide.
-func (f *recoverFlags) choose(r *recoverResult) (node.SurvivorState, error) {
+func (f *recoverFlags) choose(r *recoverResult) (admin.SurvivorState, error) {
 	all := r.Survivors
 	if len(all) == 0 {
-		all = []node.SurvivorState{r.other}
+		all = []admin.SurvivorState{r.other}
 	}
 	for _, s := range all {
 		if s.Leader != 0 {
@@ -212,7 +212,7 @@ func (f *recoverFlags) choose(r *recoverResult) (node.SurvivorState, error) {
 			return s, nil
 		}
 	}
-	return node.SurvivorState{}, exitcode.Invalid(fmt.Errorf("--survivor %d: that node has no replica of %s/%d, or does not respond", f.survivor, r.Topic, r.Partition))
+	return admin.SurvivorState{}, exitcode.Invalid(fmt.Errorf("--survivor %d: that node has no replica of %s/%d, or does not respond", f.survivor, r.Topic, r.Partition))
 }
 
 func (f *recoverFlags) confirm(cmd *cobra.Command, r *recoverResult) error {
@@ -249,8 +249,8 @@ Type %s (%s) to recover %s: `, lost, f.destroyed, what, name, from)
 }
 
 // carryOut tells the survivor's node and waits until it leads.
-func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen node.SurvivorState) error {
-	req := node.RecoverRequest{
+func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen admin.SurvivorState) error {
+	req := admin.RecoverRequest{
 		Topic: r.Topic, Partition: r.Partition, Replica: chosen.Replica, Revision: chosen.Revision,
 		Empty: chosen.Replica == 0, Destroyed: f.destroyed, DataMayBeLost: true, Term: chosen.Term,
 		TakeOver: r.takenOver(), IgnoreTieredStorage: r.takenOver() == 0, PreferTieredStorage: f.store.prefer,
@@ -269,7 +269,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
 	addr := r.addrs[chosen.Node]
-	var written node.SurvivorState
+	var written admin.SurvivorState
 	if err := callNode(ctx, http.MethodPost, addr, "/partition/recover", body, &written); err != nil {
 		return fmt.Errorf("recover %s/%d: %w", r.Topic, r.Partition, err)
 	}
@@ -309,7 +309,7 @@ func (r *recoverResult) table(w io.Writer) {
 		if s.Node == r.Chosen {
 			state = "survives, chosen"
 		}
-		if slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Replica == s.Replica && m.RolledBack }) {
+		if slices.ContainsFunc(s.Members, func(m admin.Member) bool { return m.Replica == s.Replica && m.RolledBack }) {
 			state += ", rolled back"
 		}
 		if s.LastIndex == 0 && s.Shard != 0 {
@@ -346,7 +346,7 @@ func (r *recoverResult) table(w io.Writer) {
 	}
 }
 
-func askSurvivor(ctx context.Context, addr, topic string, index int32) (s node.SurvivorState, err error) {
+func askSurvivor(ctx context.Context, addr, topic string, index int32) (s admin.SurvivorState, err error) {
 	ctx, cancel := dial.WithTimeout(ctx, survivorTimeout)
 	defer cancel()
 	return s, callNode(ctx, http.MethodGet, addr, survivorPath(topic, index), nil, &s)

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/pkg/node"
+	"github.com/raftsman/raftsman/internal/admin"
 )
 
 func TestRecoveryPrefersACopyFromAfterARecopy(t *testing.T) {
-	r := recoverResult{Survivors: []node.SurvivorState{{Node: 1, HighWatermark: 600}, {Node: 2, HighWatermark: 110, Recopies: 1}}}
+	r := recoverResult{Survivors: []admin.SurvivorState{{Node: 1, HighWatermark: 600}, {Node: 2, HighWatermark: 110, Recopies: 1}}}
 	slices.SortFunc(r.Survivors, bestFirst)
 	var shown strings.Builder
 	if r.table(&shown); r.Survivors[0].Node != 2 || strings.Count(shown.String(), "missed a mirror recopy") != 1 {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // storeFlags say how a recovery treats tiered storage.
@@ -25,15 +25,15 @@ func (f *storeFlags) bind(cmd *cobra.Command) {
 }
 
 // mayLeaveBehind counts missing offsets too: the survivor's raft log can have them, which cancels a takeover.
-func (f *storeFlags) mayLeaveBehind(all []node.UploadedRecords) bool {
-	return slices.ContainsFunc(all, func(u node.UploadedRecords) bool { return u.Problem != "" || len(u.Missing) > 0 && !f.prefer })
+func (f *storeFlags) mayLeaveBehind(all []admin.UploadedRecords) bool {
+	return slices.ContainsFunc(all, func(u admin.UploadedRecords) bool { return u.Problem != "" || len(u.Missing) > 0 && !f.prefer })
 }
 
 // searchStore asks the chosen node what tiered storage has beyond its replica.
-func (r *recoverResult) searchStore(ctx context.Context, chosen node.SurvivorState, prefer bool) error {
+func (r *recoverResult) searchStore(ctx context.Context, chosen admin.SurvivorState, prefer bool) error {
 	ctx, cancel := context.WithTimeout(ctx, httpapi.RecoverySearchTimeout+survivorTimeout)
 	defer cancel()
-	var s node.SurvivorState
+	var s admin.SurvivorState
 	if err := callNode(ctx, http.MethodGet, r.addrs[chosen.Node], survivorPath(r.Topic, r.Partition)+fmt.Sprint("&uploaded=true&prefer=", prefer), nil, &s); err != nil {
 		return fmt.Errorf("query node %d for records in tiered storage: %w", chosen.Node, err)
 	}
@@ -43,7 +43,7 @@ func (r *recoverResult) searchStore(ctx context.Context, chosen node.SurvivorSta
 
 // checkTakeover corrects the report for partitions whose offsets differ from the plan. It returns
 // true if nothing was left behind.
-func (r *recoverResult) checkTakeover(ctx context.Context, chosen node.SurvivorState) bool {
+func (r *recoverResult) checkTakeover(ctx context.Context, chosen admin.SurvivorState) bool {
 	for i := range r.Uploaded {
 		u := &r.Uploaded[i]
 		if !u.TakenOver {
@@ -55,10 +55,10 @@ func (r *recoverResult) checkTakeover(ctx context.Context, chosen node.SurvivorS
 			correctTakeover(u, s)
 		}
 	}
-	return !slices.ContainsFunc(r.Uploaded, func(u node.UploadedRecords) bool { return u.Problem != "" })
+	return !slices.ContainsFunc(r.Uploaded, func(u admin.UploadedRecords) bool { return u.Problem != "" })
 }
 
-func correctTakeover(u *node.UploadedRecords, result node.SurvivorState) {
+func correctTakeover(u *admin.UploadedRecords, result admin.SurvivorState) {
 	switch {
 	case result.HighWatermark < u.End:
 		u.TakenOver, u.Missing, u.Problem = false, nil, "they were not taken over, because the survivor's raft log has records that the store lacks"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -50,7 +49,7 @@ func getShards(to *cmdutil.HTTPFlags, cmd *cobra.Command) ([]shard, error) {
 		s.members, s.Partitions, s.Bytes = append(s.members, p), s.Partitions+1, s.Bytes+p.Bytes
 	}
 	var keys []health.Shard
-	if err := to.GetJSON(cmd, "/shards", &keys); err != nil && !cmdutil.HasStatus(err, http.StatusNotFound) { // 0.2.0 lacks the route
+	if err := to.GetJSON(cmd, "/shards", &keys); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: shards without partitions are missing:", err)
 	}
 	for _, key := range keys {

@@ -28,8 +28,8 @@ type HTTPFlags struct {
 	namedBy    string // where the addresses come from, if not from the usual flags
 	preferred  int    // the one that answered last, to be asked first
 	noMajority bool   // a search has found only nodes in a minority, and is not repeated
-	// SkipOldNodes makes Call ask the next node after a 404, for a route that a release lacks.
-	SkipOldNodes bool
+	// SkipNotFound makes Call ask the next node after a 404, for objects that a lagging node may not know.
+	SkipNotFound bool
 	// NodeTimeout, unless it is 0, is how long each node may take to respond.
 	NodeTimeout time.Duration
 }
@@ -69,12 +69,6 @@ func (e *responseError) Error() string {
 func HasStatus(err error, status int) bool {
 	var e *responseError
 	return errors.As(err, &e) && e.status == status
-}
-
-// LacksRoute reports whether a node does not know the path itself, rather than the object that it names.
-func LacksRoute(err error) bool {
-	e, ok := errors.AsType[*responseError](err)
-	return ok && e.status == http.StatusNotFound && e.said.Remedy == ""
 }
 
 // Addresses are those that were given, or else those of the given brokers.
@@ -215,7 +209,7 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 		}
 	}
 	status, body, err := h.request(cmd, method, path, send, pingTimeout, method == http.MethodGet, func(status int) bool {
-		return status != http.StatusServiceUnavailable && (status != http.StatusNotFound || !h.SkipOldNodes)
+		return status != http.StatusServiceUnavailable && (status != http.StatusNotFound || !h.SkipNotFound)
 	})
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func (l *Layers) AddFile(file string, ignored IgnoreFunc) error {
 
 // AddEnvironment applies the variables with which check succeeds, and warns of the others.
 func (l *Layers) AddEnvironment(ignored IgnoreFunc, check func() error) {
-	for _, misspelt := range checkVariables(l.stderr, l.names) {
+	for _, misspelt := range checkVariables(l.names) {
 		output.Warnf(l.stderr, "%v", misspelt)
 	}
 	var pending []*pflag.Flag

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -18,7 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
-// httpOfBrokers asks each broker for its HTTP address. A node that is too old to tell is expected
+// httpOfBrokers asks each broker for its HTTP address. One that does not tell, as before a login, is expected
 // at the standard port of its host.
 func httpOfBrokers(cmd *cobra.Command, brokers []string) ([]string, error) {
 	found, errs := make([][]string, len(brokers)), make([]error, len(brokers))
@@ -62,15 +61,7 @@ func httpOfBroker(cmd *cobra.Command, broker string) ([]string, error) {
 func brokersOfHTTP(cmd *cobra.Command, addrs []string) ([]string, error) {
 	h := HTTPFlags{found: resolved{addrs: addrs}}
 	var told httpapi.Addresses
-	err := h.GetJSON(cmd, "/addresses", &told)
-	if HasStatus(err, http.StatusNotFound) { // an older node
-		var older struct{ Nodes []struct{ Kafka string } }
-		err = h.GetJSON(cmd, "/cluster.json", &older)
-		for _, n := range older.Nodes {
-			told.Kafka = append(told.Kafka, n.Kafka)
-		}
-	}
-	if err != nil {
+	if err := h.GetJSON(cmd, "/addresses", &told); err != nil {
 		return nil, err
 	}
 	if len(told.Kafka) == 0 {

@@ -103,10 +103,9 @@ func ProfileOnCommandLine(cmd *cobra.Command) bool {
 // chooseProfile returns the profile's file, which may be none, and what chose it. The current
 // profile yields to any address, so that its credentials do not go to another cluster.
 func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
-	_, named := loginVariables()
 	for _, level := range []struct{ name, nameSource, file, fileSource string }{
 		{flagText(cmd, ProfileFlag), "--" + ProfileFlag, flagText(cmd, ProfileFileFlag), "--" + ProfileFileFlag},
-		{named, "RAFTSMAN_PROFILE", TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE_FILE")), "RAFTSMAN_PROFILE_FILE"},
+		{variable("RAFTSMAN_PROFILE"), "RAFTSMAN_PROFILE", TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE_FILE")), "RAFTSMAN_PROFILE_FILE"},
 	} {
 		switch {
 		case level.name != "" && level.file != "":
@@ -130,8 +129,7 @@ func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
 }
 
 func connect(ctx context.Context, name string) (*connection, error) {
-	user, _ := loginVariables()
-	return connectAs(ctx, name, user, TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")))
+	return connectAs(ctx, name, variable("RAFTSMAN_USER"), TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")))
 }
 
 // connectAs reads a profile. A user or password that is not empty replaces the profile's.

@@ -57,7 +57,7 @@ func (a *RegistryAPI) send(ctx context.Context, method, path string, body []byte
 		case strings.HasPrefix(string(resp.Body), tlsnet.PlaintextRefusal):
 			failed = fmt.Errorf("%s: %s", addr, tlsnet.PlaintextRefusal)
 		case resp.Code != http.StatusOK && !json.Valid(resp.Body):
-			failed = fmt.Errorf("%s responded with %s: it may be starting, or be too old to have a schema registry", addr, resp.Status)
+			failed = fmt.Errorf("%s responded with %s: it may be starting", addr, resp.Status)
 		case resp.Code != http.StatusServiceUnavailable || method == http.MethodDelete:
 			return resp.Code, resp.Body, nil
 		default:

@@ -90,7 +90,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 		}
 	})
 	errs = append(errs, unknownKeys(file, values, names)...)
-	errs = append(errs, checkVariables(cmd.ErrOrStderr(), names)...)
+	errs = append(errs, checkVariables(names)...)
 	if err := errors.Join(errs...); err != nil {
 		return nil, exitcode.Invalid(err)
 	}

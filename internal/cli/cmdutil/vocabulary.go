@@ -40,13 +40,10 @@ func BindExecute(cmd *cobra.Command, execute *bool) {
 	}
 }
 
-// BindWait adds --timeout to a check that does not wait by default. Its other name, --wait, differs
-// in that 0 does not wait.
+// BindWait adds --timeout to a check that does not wait by default.
 func BindWait(cmd *cobra.Command, wait *time.Duration, until string) {
 	flags := cmd.Flags()
 	timeout := flags.Duration("timeout", 0, "how long to wait until "+until+"; 0: no limit (default: do not wait)")
-	flags.DurationVar(wait, "wait", 0, "how long to wait until "+until)
-	_ = flags.MarkHidden("wait") // the flag is there
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		switch {
 		case *timeout < 0:

@@ -269,7 +269,7 @@ func hostInfo() map[string]any {
 }
 
 func (r *bundleReport) table(w io.Writer) {
-	output.Heading(w, "FILE", output.Column("SIZE", "BYTES"))
+	output.Heading(w, "FILE", "SIZE")
 	for _, e := range r.Entries {
 		output.Cells(w, e.Name, e.Bytes)
 	}

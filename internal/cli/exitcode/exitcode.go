@@ -23,7 +23,6 @@ const (
 type Error struct {
 	Code int
 	error
-	permanent bool
 }
 
 func (e Error) Unwrap() error { return e.error }
@@ -47,19 +46,9 @@ func With(code int, err error) error { return Error{Code: code, error: err} }
 // Invalid marks an error of the command line or the configuration.
 func Invalid(err error) error { return UsageError{err} }
 
-// Permanent gives Usage or Refused to a failure that a retry will not cure, and for which 0.1.0
-// exits with Failed.
-func Permanent(code int, err error) error { return Error{code, err, true} }
-
-// IsPermanent reports whether an error has its code from Permanent or Refusef.
-func IsPermanent(err error) bool {
-	exit, _ := errors.AsType[Error](err)
-	return exit.permanent
-}
-
 // Refusef is an error that a retry will not cure.
 func Refusef(format string, args ...any) error {
-	return Permanent(Refused, fmt.Errorf(format, args...))
+	return With(Refused, fmt.Errorf(format, args...))
 }
 
 // Chosen reports whether an error was given an exit code.

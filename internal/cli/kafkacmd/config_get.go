@@ -103,9 +103,9 @@ func brokerRows(ctx context.Context, client *kgo.Client, nodes []int32, names []
 
 func (c *configFlags) table(w io.Writer, rows []configRow) {
 	if !c.ofBrokers() {
-		output.Heading(w, output.Column("SETTING", "NAME"), output.Essential("VALUE"), "SOURCE")
+		output.Heading(w, "SETTING", output.Essential("VALUE"), "SOURCE")
 	} else {
-		output.Heading(w, output.Column("SETTING", "NAME"), output.Essential("VALUE"), "SOURCE", "NODES")
+		output.Heading(w, "SETTING", output.Essential("VALUE"), "SOURCE", "NODES")
 	}
 	for _, r := range rows {
 		if unit := config.WithUnit(r.Name, r.Value); unit != "" {

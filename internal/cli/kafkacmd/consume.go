@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -115,16 +114,8 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
 	f.BoolVar(&c.decode, "decode", false, "show keys and values that have a schema as JSON; --schema-registry implies it")
 	cmdutil.Shortcut(f, "from-beginning", "offset", "start")
+	cmdutil.Shortcut(f, "json", "format", "json")
 	cmdutil.BindRegistry(f, &c.registry)
-	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		switch name { // what they were called
-		case "output":
-			name = "format"
-		case "count":
-			name = "max"
-		}
-		return pflag.NormalizedName(name)
-	})
 	c.kafka.Bind(cmd)
 	cmd.ValidArgsFunction = c.kafka.CompleteTopics
 	cmdutil.CompleteFlag(cmd, "offset", completeWhere)

@@ -66,9 +66,8 @@ func newGroupList() *cobra.Command {
 					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator, typeOf(g.Group)}})
 				}
 				addLags(ctx, adm, groups, typeOf)
-				terminal := output.ScreenOf(cmd.OutOrStdout()).Terminal
 				addVerdicts(ctx, client, groups)
-				return output.Frame{Value: groups, Table: func(w io.Writer) { groupTable(w, groups, terminal) }}, nil
+				return output.Frame{Value: groups, Table: func(w io.Writer) { verdictTable(w, groups) }}, nil
 			}), nil)
 		},
 	}
@@ -77,17 +76,6 @@ func newGroupList() *cobra.Command {
 	kafka.Bind(cmd)
 	view.Bind(cmd)
 	return cmd
-}
-
-func groupTable(w io.Writer, groups []listedGroup, terminal bool) {
-	if terminal { // scripts rely on the columns below
-		verdictTable(w, groups)
-		return
-	}
-	output.Heading(w, "GROUP", "STATE", "TYPE", "COORDINATOR", "LAG", "PROTOCOL")
-	for _, g := range groups {
-		output.Cells(w, g.Group, g.State, output.OrDash(g.ProtocolType), g.Coordinator, offsetText(g.Lag), output.OrDash(g.GroupType))
-	}
 }
 
 // knownGroup describes a group that must exist.

@@ -31,8 +31,6 @@ type groupDescription struct {
 
 	Queue    *clientutil.QueueTotals `json:"queue,omitempty"` // of a share group
 	Progress *progress.Summary       `json:"progress,omitempty"`
-
-	terminal bool // scripts rely on the lines that a pipe gets
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -51,9 +49,6 @@ func newGroupDescribe() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return view.Run(cmd, kafka.LookWith(cmd, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (output.Frame, error) {
 				d, err := describeGroup(ctx, adm, client, args[0])
-				if err == nil {
-					d.terminal = output.ScreenOf(cmd.OutOrStdout()).Terminal
-				}
 				return output.Frame{Value: d, Table: d.table}, err
 			}), nil)
 		},
@@ -91,9 +86,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, client *kgo.Client, na
 
 func (d *groupDescription) table(w io.Writer) {
 	output.Cells(w, "group", d.Group)
-	if d.terminal {
-		verdictLines(w, d.Progress)
-	}
+	verdictLines(w, d.Progress)
 	output.Cells(w, "state", d.State)
 	output.Cells(w, "protocol", output.OrDash(strings.Trim(d.GroupType+"/"+d.Protocol, "/")))
 	if d.GroupType == clientutil.Consumer {
@@ -123,9 +116,9 @@ func (d *groupDescription) table(w io.Writer) {
 
 func (d *groupDescription) memberTable(w io.Writer) {
 	if d.GroupType != clientutil.Consumer {
-		output.Heading(w, "MEMBER", output.Minor("INSTANCE"), output.Column("CLIENT-ID", "CLIENT"), "HOST", "ASSIGNED")
+		output.Heading(w, "MEMBER", output.Minor("INSTANCE"), "CLIENT-ID", "HOST", "ASSIGNED")
 	} else {
-		output.Heading(w, "MEMBER", output.Minor("INSTANCE"), output.Column("CLIENT-ID", "CLIENT"), "HOST", "ASSIGNED", "TARGET", output.Minor("PROTOCOL"))
+		output.Heading(w, "MEMBER", output.Minor("INSTANCE"), "CLIENT-ID", "HOST", "ASSIGNED", "TARGET", output.Minor("PROTOCOL"))
 	}
 	for _, m := range d.Members {
 		cells := []any{m.ID, output.OrDash(m.Instance), output.OrDash(m.Client), m.Host, partitionsText(m.Assigned)}

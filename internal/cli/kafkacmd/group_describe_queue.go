@@ -8,8 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
-// queueLines adds a share group's totals to the summary. They name no topic, because scripts find a
-// partition's row by that name.
+// queueLines adds a share group's totals to the summary.
 func (d *groupDescription) queueLines(w io.Writer) {
 	unknown := len(d.Offsets)
 	if q := d.Queue; q != nil {

@@ -185,7 +185,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 	if p.file != "-" {
 		f, err := os.Open(p.file)
 		if err != nil {
-			return exitcode.Permanent(exitcode.Usage, fmt.Errorf("--file: %w", err))
+			return exitcode.With(exitcode.Usage, fmt.Errorf("--file: %w", err))
 		}
 		defer f.Close()
 		source = f

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/textio"
@@ -29,7 +28,6 @@ type input struct {
 	fromLine    int64
 	skipInvalid bool
 	keepBlank   bool
-	keepGoing   bool  // after a line has failed
 	partitions  int32 // of the topic; 0: not known yet
 	limit       sizeLimit
 	compressor  kgo.Compressor // if set, limit applies to a record after compression
@@ -53,7 +51,7 @@ func (p *produceFlags) input(topic string) (*input, error) {
 	in := &input{
 		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid, json: p.format == "json", warnings: &p.warnings,
 		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto" && !p.skipInvalid, MaxLine: MaxLine},
-		keepBlank: p.raw || cmdutil.KeepsBlankLines(), keepGoing: cmdutil.ContinuesAfterFailure(),
+		keepBlank: p.raw,
 	}
 	if p.compression != "none" && p.batchBytes == 0 && !p.skipInvalid {
 		in.compressor, err = kgo.DefaultCompressor(codecs[p.compression])
@@ -81,7 +79,7 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.As(err, new(*textio.LongLineError)):
-			return exitcode.Permanent(exitcode.Usage, fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
+			return exitcode.With(exitcode.Usage, fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
 		case err != nil:
 			return fmt.Errorf("read: %w", err)
 		case line.Number < in.fromLine:
@@ -161,7 +159,7 @@ const maxReported = 5
 // check reads a source that can be read twice, and returns its invalid lines.
 func (in *input) check(ctx context.Context, source io.Reader) error {
 	file, ok := source.(*os.File)
-	if !ok || in.skipInvalid || in.keepGoing {
+	if !ok || in.skipInvalid {
 		return nil
 	}
 	info, err := file.Stat()
@@ -186,7 +184,7 @@ func (in *input) check(ctx context.Context, source io.Reader) error {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
 	if invalid > 0 {
-		return exitcode.Permanent(exitcode.Usage, fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
+		return exitcode.With(exitcode.Usage, fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
 	}
 	return nil
 }

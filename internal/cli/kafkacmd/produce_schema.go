@@ -81,7 +81,7 @@ func (p *produceFlags) withSchemas(cmd *cobra.Command, parse lineParser) (linePa
 		if e.chosen[part], err = e.fetch(cmd.Context(), part, name, e.flags[part].message); errors.As(err, new(registryError)) {
 			return nil, err
 		} else if err != nil {
-			return nil, exitcode.Permanent(exitcode.Usage, err)
+			return nil, exitcode.With(exitcode.Usage, err)
 		}
 	}
 	anyChosen := e.chosen != [2]*schema.Encoder{}

@@ -138,11 +138,9 @@ func (s *sender) admit(l inputLine) (int64, error) {
 	switch {
 	case s.stopped:
 		return 0, errInterrupted
-	case l.invalid != nil && !s.in.skipInvalid && s.in.keepGoing:
-		s.failLocked(failedRecord{l.number, before, errors.Unwrap(l.invalid)})
 	case l.invalid != nil && !s.in.skipInvalid:
 		s.sum.Failed++
-		return 0, exitcode.Permanent(exitcode.Usage, l.invalid)
+		return 0, exitcode.With(exitcode.Usage, l.invalid)
 	case l.invalid != nil:
 		if s.sum.Skipped++; s.sum.Skipped <= maxReported {
 			fmt.Fprintln(s.notes, "skipped", textio.Printable(l.invalid.Error()))
@@ -179,16 +177,10 @@ func (s *sender) done(r *kgo.Record, f failedRecord) {
 	case errors.Is(f.err, kerr.MessageTooLarge):
 		f.err = clientutil.Explain(f.err, "its batch exceeds the topic's max.message.bytes: raise that, or give a smaller --max-message-bytes")
 	}
-	s.failLocked(f)
-}
-
-func (s *sender) failLocked(f failedRecord) {
 	if s.sum.Failed++; s.first.err == nil || f.line < s.first.line {
 		s.first = f
 	}
-	if !s.in.keepGoing {
-		s.stop()
-	}
+	s.stop()
 }
 
 func (s *sender) summary() produceSummary {
@@ -203,9 +195,6 @@ func (s *sender) result(err error) error {
 	defer s.mu.Unlock()
 	if f := s.first; f.err != nil {
 		failed := fmt.Errorf("%s; the first: line %d: %w", output.Plural(s.sum.Failed, "record failed", "records failed"), f.line, f.err)
-		if s.in.keepGoing {
-			return errors.Join(failed, err)
-		}
 		s.sum.ResumeLine = f.line
 		again := ""
 		if later := s.sum.Records - f.sentBefore; later > 0 {

@@ -71,7 +71,7 @@ func ParseTopicConfig(pairs []string) (map[string]*string, error) {
 		k = strings.TrimSpace(k)
 		v, err := config.Plain(k, v)
 		if err != nil {
-			return nil, exitcode.Permanent(exitcode.Usage, fmt.Errorf("--config: %w", err))
+			return nil, exitcode.With(exitcode.Usage, fmt.Errorf("--config: %w", err))
 		}
 		values[k] = &v
 	}
@@ -119,7 +119,7 @@ func newTopicList() *cobra.Command {
 }
 
 func topicTable(w io.Writer, topics []topicInfo) {
-	output.Heading(w, output.Column("TOPIC", "NAME"), output.Essential("PARTITIONS"), "REPLICAS", "LEADERLESS", "UNDER-REPLICATED")
+	output.Heading(w, "TOPIC", output.Essential("PARTITIONS"), "REPLICAS", "LEADERLESS", "UNDER-REPLICATED")
 	for _, t := range topics {
 		output.Cells(w, t.Name, t.Partitions, t.ReplicationFactor, t.Leaderless, t.UnderReplicated)
 	}

@@ -69,7 +69,7 @@ func (c *topicChoice) among(all kadm.TopicDetails, args []string) (names []strin
 		}
 		matches, err := c.matcher(arg)
 		if err != nil {
-			return nil, exitcode.Permanent(exitcode.Usage, fmt.Errorf("pattern %q: %w", arg, err))
+			return nil, exitcode.With(exitcode.Usage, fmt.Errorf("pattern %q: %w", arg, err))
 		}
 		before := len(names)
 		for name, t := range all {

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -104,19 +102,17 @@ type deletionPreview struct {
 	deleted
 	WouldDelete bool `json:"would_delete"`
 	Partitions  int  `json:"partitions"`
-	caveat      string
 }
 
 func previewDeletion(ctx context.Context, cmd *cobra.Command, call topicCall, tolerant bool) (deletionPreview, error) {
 	preview := deletionPreview{deleted: deleted{Name: call.name}}
 	err := call.topics.CheckDelete(ctx, call.name)
-	undecided := errors.Is(err, clientutil.ErrNoPreview) // releases up to 0.4.0
-	if err != nil && !undecided && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		if err = previewError(cmd, fmt.Errorf("delete topic %q: %w", call.name, err)); err != nil {
 			return preview, err
 		}
 	}
-	t, err := cmdutil.TopicMetadata(kadm.WithAuthorizedOps(ctx), call.adm, call.name)
+	t, err := cmdutil.TopicMetadata(ctx, call.adm, call.name)
 	switch {
 	case tolerant && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 		return preview, nil
@@ -126,15 +122,12 @@ func previewDeletion(ctx context.Context, cmd *cobra.Command, call topicCall, to
 		return preview, exitcode.Refusef("topic %q is internal, and cannot be deleted", call.name)
 	}
 	preview.WouldDelete, preview.Partitions = true, len(t.Partitions)
-	if undecided && !slices.Contains(t.AuthorizedOperations, kadm.OpDelete) { // no API tells of that permission on the cluster
-		preview.caveat = ", but you lack delete on the topic, so that needs delete on the cluster"
-	}
 	return preview, nil
 }
 
 func (d deletionPreview) table(w io.Writer) {
 	if d.WouldDelete {
-		fmt.Fprintf(w, "would delete %s with %s%s\n", d.Name, output.Plural(d.Partitions, "partition", "partitions"), d.caveat)
+		fmt.Fprintf(w, "would delete %s with %s\n", d.Name, output.Plural(d.Partitions, "partition", "partitions"))
 	} else {
 		d.deleted.table(w)
 	}

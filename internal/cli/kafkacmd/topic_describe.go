@@ -198,7 +198,7 @@ func (d *topicDescription) table(w io.Writer) {
 	if d.Mirrored {
 		output.Cells(w, "mirrored", "read-only until promoted", "(see raftsman mirror status)")
 	}
-	columns := []string{"PARTITION", "LEADER", output.Minor("EPOCH"), "REPLICAS", output.Column("IN SYNC", "ISR"), "START", "END"}
+	columns := []string{"PARTITION", "LEADER", output.Minor("EPOCH"), "REPLICAS", "IN SYNC", "START", "END"}
 	if t := d.Tiers; t != nil {
 		columns = append(columns, output.Minor("LOCAL-START"), "LOCAL", "REMOTE", "UPLOAD-LAG")
 		output.Cells(w, "local size", health.Size(t.LocalBytes))

@@ -10,19 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/mirror/loss"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
-
-// addLoss completes a status from a node of an earlier release.
-func (n *nodes) addLoss(cmd *cobra.Command, m *report.Mirror) error {
-	if m.Loss != nil {
-		return nil
-	}
-	full, err := n.withPartitions(cmd, m.Name)
-	m.Loss = loss.OfStatus(full)
-	return err
-}
 
 func (n *nodes) withPartitions(cmd *cobra.Command, name string) (m report.Mirror, err error) {
 	err = n.call(cmd, http.MethodGet, "/"+name+"?partitions=true", nil, &m)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"path"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -35,15 +34,8 @@ Afterwards, records that arrive late at the source are no longer reported.`),
 type nodes struct{ cmdutil.HTTPFlags }
 
 func (n *nodes) call(cmd *cobra.Command, method, route string, in, into any) error {
-	n.SkipOldNodes = true
-	err := n.Call(cmd, method, "/mirrors"+route, in, into)
-	if cmdutil.LacksRoute(err) {
-		return exitcode.With(exitcode.Refused, errors.New("these nodes are too old for mirrors: upgrade all nodes, and run raftsman cluster level --raise"))
-	}
-	if cmdutil.HasStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), `unknown field "exclude"`) {
-		return exitcode.With(exitcode.Refused, errors.New("this node is too old for --exclude: use --topics, or upgrade all nodes and run raftsman cluster level --raise"))
-	}
-	return err
+	n.SkipNotFound = true
+	return n.Call(cmd, method, "/mirrors"+route, in, into)
 }
 
 // change posts a request, and prints its result.

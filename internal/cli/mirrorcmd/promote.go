@@ -121,10 +121,6 @@ func (p *promotion) run(cmd *cobra.Command) error {
 		if before, err = p.acceptLoss(cmd, before); err != nil {
 			return err
 		}
-	} else { // the controller of an earlier release does not wait for all of it
-		for _, line := range before.Loss.Where(func(e report.Lost) bool { return e.Stuck }).Brief() {
-			output.Warnf(cmd.ErrOrStderr(), "%s", textio.Printable(line))
-		}
 	}
 	if err := p.to.call(cmd, http.MethodPost, "/"+p.name+"/promote", p.wish, new(httpapi.MirrorChanged)); err != nil {
 		return err
@@ -201,9 +197,7 @@ func (p *promotion) selects(topic string) bool {
 
 // look reads the status. Only errors that waiting cannot cure have an exit code.
 func (p *promotion) look(cmd *cobra.Command) (m report.Mirror, o outcome, err error) {
-	if err = p.to.call(cmd, http.MethodGet, "/"+p.name, nil, &m); err == nil {
-		err = p.to.addLoss(cmd, &m)
-	}
+	err = p.to.call(cmd, http.MethodGet, "/"+p.name, nil, &m)
 	if cmdutil.IsRefusal(err) {
 		err = exitcode.With(exitcode.Refused, err)
 	}

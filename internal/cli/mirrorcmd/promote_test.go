@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 
-// statusWith returns the status of an earlier release with the partition t/0.
+// statusWith returns a status with the partition t/0.
 func statusWith(state string, p report.Partition) report.Mirror {
 	p.Topic = "t"
 	s := report.Summary{States: map[report.State]int{p.State: 1}, AbortedTransactions: p.AbortedTransactions}
@@ -65,12 +65,6 @@ func TestProducersMoveOnlyWhenThePromotionIsNear(t *testing.T) {
 	f(false, func(m *report.Mirror) { m.Loss = report.Loss{{HoldsPromotion: true, Kind: report.LostTransactions}} })
 	f(false, func(m *report.Mirror) { m.Loss, m.Waiting = report.Loss{}, nil })
 	f(false, func(m *report.Mirror) { m.Loss, m.Refusing = report.Loss{}, 1 })
-
-	// These nodes are of an earlier release.
-	f(true, func(*report.Mirror) {})
-	f(false, func(m *report.Mirror) { m.Topics[0].Partitions[0].LagSeconds = new(600.0) })
-	f(false, func(m *report.Mirror) { m.Topics[0].Partitions[0].Lag = nil })
-	f(false, func(m *report.Mirror) { m.Topics[0].State = "mirrored" })
 }
 
 func TestPromotedTopicLeavesAReverseMirror(t *testing.T) {

@@ -53,9 +53,6 @@ late; 2 usage; 3 a partition is halted, a finding is an error, or the request wa
 					route, value = fmt.Sprintf("/%s?partitions=%t", args[0], partitions), &list.Mirrors[0]
 				}
 				err := to.call(cmd, http.MethodGet, route, nil, value)
-				for i := 0; i < len(list.Mirrors) && err == nil; i++ {
-					err = to.addLoss(cmd, &list.Mirrors[i])
-				}
 				if err != nil && !cmdutil.IsRefusal(err) && !exitcode.Chosen(err) {
 					err = exitcode.With(exitcode.Unfinished, err)
 				}

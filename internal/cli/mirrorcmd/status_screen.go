@@ -47,7 +47,6 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 		groupTable(w, m.Groups)
 		lossTable(w, m.Loss.Where(func(e report.Lost) bool { return e.Lasting }), shownProblems)
 		section(w, m.SettingsLoss, shownProblems, []string{"AFTER A PROMOTION"}, func(e report.Lost) { output.Cells(w, e.Message) })
-		// A leader of an earlier release names no remedy.
 		problemLines(w, m, known, partitions, report.Halted, "the remedy depends on the cause, and raftsman mirror recopy is only one; see Halts in docs/reference/mirrors.md")
 		problemLines(w, m, known, partitions, report.Stalled, "remove the cause; copying continues by itself")
 		if len(m.Findings) > 0 {

@@ -173,14 +173,11 @@ type side struct {
 }
 
 func (s side) Switch(_ context.Context, mirror string, req switchover.Request) (site switchover.Site, err error) {
-	if s.http.SkipOldNodes = true; req.Step == switchover.Check {
+	if s.http.SkipNotFound = true; req.Step == switchover.Check {
 		s.http.NodeTimeout = validateTimeout
 		defer func() { s.http.NodeTimeout = 0 }()
 	}
 	err = s.http.Call(s.cmd, http.MethodPost, "/mirrors/"+mirror+"/switch", req, &site)
-	if cmdutil.LacksRoute(err) || cmdutil.HasStatus(err, http.StatusMethodNotAllowed) {
-		return site, switchover.Refusal{Err: fmt.Errorf("%s is too old for a switch: upgrade all its nodes, and run raftsman cluster level --raise", s.called)}
-	}
 	if err != nil && s.called == theSource && strings.Contains(err.Error(), tlsnet.PlaintextRefusal) { // it names the other cluster's flag
 		return site, switchover.Refusal{Err: errors.New("the source requires TLS: give its profile with --source-profile or --source-profile-file")}
 	}

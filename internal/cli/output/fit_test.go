@@ -7,7 +7,7 @@ import (
 
 func nodes(reason string) string {
 	var in strings.Builder
-	Heading(&in, Column("NODE", "ID"), "KAFKA", Minor("PEER"), "RACK", "LEADS", Essential(Column("STATE", "STATUS")))
+	Heading(&in, "NODE", "KAFKA", Minor("PEER"), "RACK", "LEADS", Essential("STATE"))
 	Cells(&in, 1, "kafka-1.example.com:9092", "10.0.0.1:7070", "-", 12, Good("ready"))
 	Cells(&in, 2, "kafka-2.example.com:9092", "10.0.0.2:7070", "-", 0, Bad(reason))
 	return in.String()

@@ -91,11 +91,6 @@ func Heading(w io.Writer, names ...string) {
 	fmt.Fprintln(w, strings.Join(texts, "\t"))
 }
 
-// Column is a name for Heading. A pipe or a file gets the released name, which scripts may look for.
-func Column(name, released string) string { return "\x00" + name + "\x00" + released + "\x00" }
-
-var twoNames = regexp.MustCompile("\x00(.*?)\x00(.*?)\x00")
-
 // columnGap lies between two columns.
 const columnGap = 2
 
@@ -103,10 +98,6 @@ const columnGap = 2
 // through all lines that have a cell after it, as in text/tabwriter. See fit for
 // tables that are wider than the screen.
 func (s screen) layout(text string) string {
-	name := "$2"
-	if s.Terminal {
-		name = "$1"
-	}
 	var (
 		out   strings.Builder
 		block [][]string
@@ -118,7 +109,7 @@ func (s screen) layout(text string) string {
 		}
 		block, ranks = nil, nil
 	}
-	for line := range strings.Lines(twoNames.ReplaceAllString(text, name)) {
+	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
 		heading := strings.HasPrefix(line, "\x1b[1m") // only Heading writes in bold
 		if s.Width > 0 && (heading || ranks != nil && strings.Count(line, "\t")+1 != len(ranks)) {

@@ -48,13 +48,3 @@ func TestCellsAreHarmless(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-func TestOnlyATerminalGetsAColumnsNewName(t *testing.T) {
-	var in strings.Builder
-	Heading(&in, Column("TOPIC", "NAME"), Column("IN SYNC", "ISR"))
-	for s, want := range map[screen]string{{}: "NAME  ISR\n", {Terminal: true}: "TOPIC  IN SYNC\n"} {
-		if got := s.layout(in.String()); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}

@@ -86,7 +86,7 @@ func newList() *cobra.Command {
 				all = append(all, describe(name))
 			}
 			return output.Render(cmd, format, all, func(w io.Writer) {
-				output.Heading(w, output.Column("PROFILE", "NAME"), "CURRENT", output.Essential("ADDRESSES"), "TLS", "LOGIN")
+				output.Heading(w, "PROFILE", "CURRENT", output.Essential("ADDRESSES"), "TLS", "LOGIN")
 				for _, s := range all {
 					addresses := any(strings.Join(slices.Concat(s.Brokers, s.HTTP), ","))
 					if s.Problem != "" {

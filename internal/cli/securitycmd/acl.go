@@ -92,7 +92,7 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 		}
 		acls = slices.Compact(slices.SortedFunc(slices.Values(acls), auth.ACL.Compare))
 		return output.Render(cmd, format, output.ListOf(acls), func(w io.Writer) {
-			output.Heading(w, "PERMISSION", output.Essential("PRINCIPAL"), "HOST", output.Essential("OPERATION"), output.Essential("TYPE"), output.Essential(output.Column("RESOURCE", "NAME")), output.Essential("PATTERN"))
+			output.Heading(w, "PERMISSION", output.Essential("PRINCIPAL"), "HOST", output.Essential("OPERATION"), output.Essential("TYPE"), output.Essential("RESOURCE"), output.Essential("PATTERN"))
 			for _, a := range acls {
 				output.Cells(w, a.Permission.String(), a.Principal, a.Host, a.Operation.String(), a.Type.String(), a.Name, a.Pattern.String())
 			}

@@ -48,9 +48,10 @@ Passwords are not printed.`,
 			if err := flags.validate(); err != nil {
 				output.Warnf(cmd.ErrOrStderr(), "raftsman serve would refuse these settings on this machine:\n%v", cmdutil.Explain(err, from))
 			}
+			flags.showFitted()
 			settings := settingsOf(cmd.Flags(), from)
 			return output.Render(cmd, format, settings, func(w io.Writer) {
-				output.Heading(w, "SETTING", output.Essential("VALUE"), output.Column("SOURCE", "FROM"))
+				output.Heading(w, "SETTING", output.Essential("VALUE"), "SOURCE")
 				for _, s := range settings {
 					text, ok := s.Value.(string)
 					if !ok {

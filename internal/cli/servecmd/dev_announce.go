@@ -57,7 +57,7 @@ func (d *devFlags) announce(out, notes io.Writer, c *localcluster.Cluster, dir s
 	if d.node.kafkaAdvertise != "" {
 		more += "; advertised " + a.BootstrapServers
 	}
-	if output.ScreenOf(notes).Terminal { // scripts expect only the line below
+	if output.ScreenOf(notes).Terminal { // a hint for people; programs use -o json
 		fmt.Fprintln(notes, "schema registry:", a.SchemaRegistry)
 	}
 	fmt.Fprintf(out, "ready in %.1fs: kafka %s; http %s; etcd %s; data %s%s\n", took.Seconds(),

@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
@@ -260,7 +261,7 @@ func (g *gatewayFlags) dialEtcd(from cmdutil.Origins) (*clientv3.Client, cluster
 		}
 		e.Endpoints = []string{"http://127.0.0.1:2379"}
 	}
-	client, err := node.DialEtcd(*e, gatewayAlive)
+	client, err := etcdclient.Dial(etcdclient.Target(*e), gatewayAlive)
 	return client, keys, err
 }
 

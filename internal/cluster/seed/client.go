@@ -135,7 +135,7 @@ func refusal(resp adminclient.Response) error {
 	text := strings.TrimSpace(string(resp.Body))
 	switch {
 	case resp.Code == http.StatusNotFound:
-		return errors.New("it is not a node, or too old to be a seed: upgrade it, or use --join")
+		return errors.New("it is not a node: give a node's HTTP address")
 	case text == tlsnet.PlaintextRefusal:
 		return errors.New("it is secured: give this node --join-secret-file or --tls-cert")
 	}

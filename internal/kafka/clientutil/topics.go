@@ -66,16 +66,13 @@ func (t Topics) Delete(ctx context.Context, name string, id [16]byte) error {
 // that ignores the field deletes nothing.
 const tagPreview = 10005
 
-// ErrNoPreview says that a broker cannot check a deletion without making it.
-var ErrNoPreview = errors.New("the broker cannot preview a deletion")
-
-// CheckDelete returns the error that Delete would, or ErrNoPreview. It deletes nothing.
+// CheckDelete returns the error that Delete would. It deletes nothing.
 func (t Topics) CheckDelete(ctx context.Context, name string) error {
 	req := kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: t.millis()}
 	req.UnknownTags.Set(tagPreview, []byte(name))
 	resp, err := req.RequestWith(ctx, t.Client)
 	if err != nil || len(resp.Topics) != 1 {
-		return cmp.Or(err, ErrNoPreview)
+		return cmp.Or(err, errors.New("the broker cannot preview a deletion"))
 	}
 	return Code(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }

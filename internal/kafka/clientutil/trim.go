@@ -3,7 +3,6 @@ package clientutil
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,9 +42,9 @@ func (t Topics) Trim(ctx context.Context, topic string, before map[int32]int64) 
 	starts = make(map[int32]int64)
 	for _, p := range resp.Topics[0].Partitions {
 		if p.ErrorCode == kerr.PolicyViolation.Code { // no retry helps, whatever the other partitions say
-			return nil, t.trimError(ctx, topic, &p)
+			return nil, trimError(&p)
 		}
-		starts[p.Partition], err = p.LowWatermark, cmp.Or(err, t.trimError(ctx, topic, &p))
+		starts[p.Partition], err = p.LowWatermark, cmp.Or(err, trimError(&p))
 	}
 	return starts, err
 }
@@ -60,18 +59,11 @@ func (t Topics) CheckTrim(ctx context.Context, topic string, before map[int32]in
 	return err
 }
 
-func (t Topics) trimError(ctx context.Context, topic string, p *kmsg.DeleteRecordsResponseTopicPartition) error {
+func trimError(p *kmsg.DeleteRecordsResponseTopicPartition) error {
 	err := kerr.ErrorForCode(p.ErrorCode)
 	if err == nil {
 		return nil
 	}
-	message, explained := tagValue(&p.UnknownTags, tagTrimMessage)
-	if !explained && errors.Is(err, kerr.PolicyViolation) { // releases up to 0.4.0
-		why, unknown := WhyReadOnly(ctx, t.Client, topic, p.Partition)
-		if unknown != nil {
-			why = "it must not be mirrored, and its cleanup.policy must include delete"
-		}
-		message = []byte(cmp.Or(why, "its cleanup.policy must include delete"))
-	}
+	message, _ := tagValue(&p.UnknownTags, tagTrimMessage)
 	return fmt.Errorf("partition %d: %w", p.Partition, Explain(err, string(message)))
 }

@@ -18,7 +18,7 @@ func unitOf(name string) (bytes bool, step time.Duration) {
 	return suffix == "bytes", map[string]time.Duration{"ms": time.Millisecond, "minutes": time.Minute, "hours": time.Hour}[suffix]
 }
 
-// otherSize matches the sizes that take a unit but are shown without one, as scripts expect.
+// otherSize matches the sizes whose names do not end in bytes.
 var otherSize = regexp.MustCompile(`\.(buffer\.size|throttled\.rate|bytes\.per\.second)$`)
 
 // Plain converts a value that a person typed, such as 7d or 1GiB, to the number that Kafka's
@@ -27,7 +27,7 @@ func Plain(name, value string) (string, error) {
 	bytes, step := unitOf(name)
 	typed := strings.TrimSpace(value)
 	if n, err := units.ParseSize(typed); err == nil && n >= 0 && otherSize.MatchString(name) {
-		bytes = true // the node refuses other values, which scripts tell by the exit code
+		bytes = true // the node judges other values, such as the empty one of a throttle
 	}
 	if _, err := strconv.ParseInt(typed, 10, 64); err == nil || !bytes && step == 0 {
 		return value, nil
@@ -62,6 +62,7 @@ func steps(text string, step time.Duration) (int64, error) {
 // WithUnit returns a value as Plain would take it with a unit, or "" if a unit adds nothing.
 func WithUnit(name, value string) string {
 	bytes, step := unitOf(name)
+	bytes = bytes || otherSize.MatchString(name)
 	switch n := number(value); {
 	case n == -1 && strings.Contains(name, "retention.") && bytes:
 		return "unlimited"

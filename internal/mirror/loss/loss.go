@@ -6,8 +6,6 @@
 //     offset commit. A promotion reads the ends again, unless it is forced.
 //   - The advice to restart producers follows the entries that hold a promotion back, and are lasting
 //     or a transaction.
-//   - The command itself assesses the status of an earlier release. That controller promotes by its own
-//     rules, so the command first warns of a stuck loss.
 //   - Excluding a mirrored topic does not stop its copy, or it would be promoted with an unreported
 //     loss.
 //
@@ -59,8 +57,6 @@ type Reading struct {
 	Interrupted bool `json:"interrupted,omitempty"`
 	// SinceResume is the number of seconds between the end of a pause and the reading, or 0 without a pause.
 	SinceResume float64 `json:"since_resume,omitempty"`
-
-	coarse bool // an earlier release does not say how far groups are behind
 }
 
 // Assess returns the loss, which is never nil. What could not be checked is part of it.
@@ -117,8 +113,6 @@ func unread(f Facts) report.Loss {
 		e.Message, e.Stuck = "reading the source takes too long"+rest, true
 	case r.GroupsUnread:
 		e.Message, e.Stuck = "some of the source's groups cannot be read; see raftsman mirror status", true
-	case r.coarse:
-		e.Message, e.Lasting = "an earlier release does not say how far the offsets of running groups are behind: upgrade all nodes", false
 	default:
 		return nil
 	}

@@ -94,7 +94,6 @@ func TestWhatWasNotReadIsALoss(t *testing.T) {
 	check(t, "unknown[]=1 stuck", Facts{Reading: &Reading{Age: 60, Interval: 2}})
 	check(t, "unknown[]=1 lasting", Facts{Reading: &Reading{Age: 60, Interrupted: true}})
 	check(t, "", Facts{Reading: &Reading{Age: 60, Interval: 30}})
-	check(t, "unknown[]=1", Facts{Reading: ReadingOf(report.Mirror{})})
 	last := &Reading{Groups: []report.Group{{BehindSeconds: 60}}}
 	check(t, "unknown[]=1 stuck, group_offsets[]=1 stuck", Facts{Fault: SourceUnreadable, Reading: last})
 	check(t, "unknown[]=1 lasting, group_offsets[]=1 lasting", Facts{Fault: SourceUnreadable, Paused: true, Reading: last})

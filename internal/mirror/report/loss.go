@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Loss is what a failover would lose now, the worst first. Package loss computes it. It is nil only in the
-// status from a node of an earlier release.
+// Loss is what a failover would lose now, the worst first. Package loss computes it.
 type Loss []Lost
 
 // Lost is one entry of a Loss.

@@ -27,7 +27,7 @@ type Mirror struct {
 
 	Loss Loss `json:"loss"`
 	// SettingsLoss is what the settings here would delete, skip or stop protecting after a promotion, although it
-	// was copied. Its kinds are those of package losses. It is nil unless a controller of this release has responded.
+	// was copied. Its kinds are those of package losses. It is nil unless the controller has responded.
 	SettingsLoss Loss `json:"settings_loss"`
 }
 

@@ -22,12 +22,12 @@ type Partition struct {
 	Leader    int32  `json:"leader"`
 	State     State  `json:"state"`
 	Reason    string `json:"reason,omitempty"` // why it is stalled or halted
-	// Remedy says what ends a halt. An earlier release never sets it.
+	// Remedy says what ends a halt.
 	Remedy string `json:"remedy,omitempty"`
 	// Generation is the one that the partition's log has reached; see cluster.TopicMirror.
 	Generation int64 `json:"generation,omitempty"`
 	// Refusing says that the leader knows of no promotion, and gives producers an error that they do not retry.
-	// A status has it only once the topic's promotion has begun. An earlier release never sets it.
+	// A status has it only once the topic's promotion has begun.
 	Refusing bool `json:"refusing,omitempty"`
 
 	Start int64 `json:"start"`

@@ -19,7 +19,7 @@ import (
 const reachableWithin, readyWithin = 10 * time.Second, time.Minute
 
 // SettingsUnknown is the warning for a status without report.Mirror.SettingsLoss.
-const SettingsUnknown = "the clusters' settings were not compared, because the controller does not respond or runs an earlier release: check that no retention is shorter here"
+const SettingsUnknown = "the clusters' settings were not compared, because the controller does not respond: check that no retention is shorter here"
 
 // look reads both mirrors. Every later step at the target follows this reading of the source, so its switch is
 // at least as recent as the one that it replaces or unseals there.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -172,7 +173,7 @@ func verifyClean(t *testing.T, c *Cluster) {
 
 func noDifference(t *testing.T, c *Cluster) verdict {
 	t.Helper()
-	v, err := c.verify(1, node.VerifyOptions{})
+	v, err := c.verify(1, integrity.VerifyOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

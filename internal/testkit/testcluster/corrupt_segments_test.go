@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -60,7 +61,7 @@ func TestVerifyCommand(t *testing.T) {
 	busy, r := o.writers("busy", 1, 1000, 3*time.Millisecond), seeded(t)
 	verify := func(id int32, flags string, code int, texts ...string) (v struct {
 		Complete    bool
-		Differences []node.Difference
+		Differences []integrity.Difference
 		Incomplete  []struct{ Node int }
 	}) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -61,7 +62,7 @@ func TestLostFilesAreNeverApproved(t *testing.T) {
 	c.Restart(3)
 	lose(files[0], mayStop)
 	verifies := func() bool {
-		v := c.mustVerify(1, node.VerifyOptions{})
+		v := c.mustVerify(1, integrity.VerifyOptions{})
 		return len(v.differences)+len(v.incomplete) == 0
 	}
 	lose(files[0], verifies)
@@ -86,7 +87,7 @@ func TestRestartRepairsALostSegmentDirectory(t *testing.T) {
 	c.awaitLoss(3, dir)
 	c.Restart(3)
 	testwait.True(t, "the repair", func() bool {
-		v, err := c.verify(1, node.VerifyOptions{})
+		v, err := c.verify(1, integrity.VerifyOptions{})
 		return err == nil && len(v.differences)+len(v.incomplete) == 0
 	})
 }
@@ -139,7 +140,7 @@ func TestShardOpensAfterManyLosses(t *testing.T) {
 	testwait.True(t, "the removal of the trimmed segments", func() bool { return len(segments(1, "*03.log"))+len(segments(2, "*03.log")) == 12 })
 	c.Restart(3)
 	testwait.True(t, "the repair", func() bool {
-		v, err := c.verify(1, node.VerifyOptions{})
+		v, err := c.verify(1, integrity.VerifyOptions{})
 		return err == nil && len(v.differences)+len(v.incomplete) == 0
 	})
 }

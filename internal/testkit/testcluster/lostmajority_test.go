@@ -15,12 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // survivor asks a node for its replica of partition 0.
-func (c *Cluster) survivor(t *testing.T, id int32, topic string) (s node.SurvivorState) {
+func (c *Cluster) survivor(t *testing.T, id int32, topic string) (s admin.SurvivorState) {
 	t.Helper()
 	testwait.True(t, "the node to finish its start", func() bool {
 		status, _ := c.probe(t, id, "/seed") // unlike /readyz, it needs no other node
@@ -42,7 +43,7 @@ func (c *Cluster) survivor(t *testing.T, id int32, topic string) (s node.Survivo
 func (c *Cluster) recover(t *testing.T, id int32, topic string, destroyed ...int32) (refused string) {
 	t.Helper()
 	s := c.survivor(t, id, topic)
-	body, err := json.Marshal(node.RecoverRequest{Topic: topic, Replica: s.Replica, Empty: s.Replica == 0, Revision: s.Revision, Destroyed: destroyed, DataMayBeLost: true})
+	body, err := json.Marshal(admin.RecoverRequest{Topic: topic, Replica: s.Replica, Empty: s.Replica == 0, Revision: s.Revision, Destroyed: destroyed, DataMayBeLost: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -137,8 +138,8 @@ func TestBatchesAreValidated(t *testing.T) {
 	// What an earlier version stored is found.
 	c.rawProducer(t, "old", nil)
 	c.Plant("old", Batch(nil, "a"), garbled(), Batch(nil, "b"))
-	v := c.mustVerify(1, node.VerifyOptions{})
-	if d := v.differences; len(d) != 1 || d[0].Kind != node.KindUnreadable || d[0].Offset != 1 || d[0].Last != 2 || !strings.Contains(d[0].Copies[0].Reason, "gzip") {
+	v := c.mustVerify(1, integrity.VerifyOptions{})
+	if d := v.differences; len(d) != 1 || d[0].Kind != integrity.KindUnreadable || d[0].Offset != 1 || d[0].Last != 2 || !strings.Contains(d[0].Copies[0].Reason, "gzip") {
 		t.Errorf("%+v", v)
 	}
 }

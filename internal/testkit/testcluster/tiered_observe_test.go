@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -58,10 +59,10 @@ func TestOperatorSeesStoreOutage(t *testing.T) {
 	_, err := s.admin.DeleteRecords(t.Context(), trim)
 	mustSucceed(t, err)
 
-	if v := s.mustVerify(1, node.VerifyOptions{}); len(v.differences) > 0 || len(v.incomplete) != 4 {
+	if v := s.mustVerify(1, integrity.VerifyOptions{}); len(v.differences) > 0 || len(v.incomplete) != 4 {
 		t.Errorf("want three partitions and the listing not verified, got %+v", v)
 	}
-	if v := s.mustVerify(1, node.VerifyOptions{Topics: []string{"plain"}}); len(v.incomplete) > 0 {
+	if v := s.mustVerify(1, integrity.VerifyOptions{Topics: []string{"plain"}}); len(v.incomplete) > 0 {
 		t.Errorf("an untiered topic: %+v", v)
 	}
 	for i, op := range []string{"upload", "read", "delete"} {
@@ -131,8 +132,8 @@ func TestOperatorSeesCorruptObject(t *testing.T) {
 	s.writeCold("t", 3)
 	object := s.objects("t", ".log")[1]
 	flipBit(t, object, 200, 0)
-	v := s.mustVerify(1, node.VerifyOptions{Repair: true})
-	if d := v.differences; len(d) != 1 || d[0].Kind != node.KindObjectCorrupt || d[0].Repaired || filepath.Join(s.storeDir, d[0].Copies[0].File) != object {
+	v := s.mustVerify(1, integrity.VerifyOptions{Repair: true})
+	if d := v.differences; len(d) != 1 || d[0].Kind != integrity.KindObjectCorrupt || d[0].Repaired || filepath.Join(s.storeDir, d[0].Copies[0].File) != object {
 		t.Errorf("want %s to be corrupt, got %+v", object, v)
 	}
 	s.keepReading("t")
@@ -158,7 +159,7 @@ func TestVerifyWhileTiering(t *testing.T) {
 	defer stop()
 	verifying.Go(func() {
 		for objects := int64(0); writing.Err() == nil || objects == 0 && !t.Failed(); {
-			v, err := s.verify(1, node.VerifyOptions{})
+			v, err := s.verify(1, integrity.VerifyOptions{})
 			if objects += v.done.Objects; err != nil || len(v.differences)+len(v.incomplete) > 0 {
 				t.Errorf("%+v, %v", v, err)
 				return
@@ -191,6 +192,6 @@ func TestVerifyComparesTieredLogStarts(t *testing.T) {
 	mustSucceed(t, s.editManifest(3, func(m *partition.Manifest) error { m.Tiers.Start = 1; return nil }))
 	s.Restart(3)
 	testwait.For(t, "a verification that says so", func() error {
-		return wantText(fmt.Sprint(s.mustVerify(1, node.VerifyOptions{}).incomplete), " 1 on node 3 (local start")
+		return wantText(fmt.Sprint(s.mustVerify(1, integrity.VerifyOptions{}).incomplete), " 1 on node 3 (local start")
 	})
 }

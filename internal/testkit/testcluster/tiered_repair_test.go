@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -31,7 +32,7 @@ func TestVerifyRepairsAnOlderCopyOfTheStore(t *testing.T) {
 		mustSucceed(t, os.Remove(object))
 	}
 	follower := s.assignment("t", 0).Replicas[1].Node
-	v := s.mustVerify(follower, node.VerifyOptions{Repair: true})
+	v := s.mustVerify(follower, integrity.VerifyOptions{Repair: true})
 	if d := v.differences; len(d) != 3 || !d[0].Repaired || !d[1].Repaired || !d[2].Repaired {
 		t.Errorf("want a gap and two segments to be repaired, got %+v", v)
 	}

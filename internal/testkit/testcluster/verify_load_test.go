@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/manifest"
@@ -58,7 +59,7 @@ func TestVerifyUnderLoad(t *testing.T) {
 					return
 				default:
 				}
-				v, err := verifyAt(addr, node.VerifyOptions{})
+				v, err := verifyAt(addr, integrity.VerifyOptions{})
 				mu.Lock()
 				if err == nil {
 					runs++
@@ -96,7 +97,7 @@ func TestVerifyUnderLoad(t *testing.T) {
 		t.Errorf("retention has removed nothing: %+v, %v", o, err)
 	}
 	testwait.True(t, "a verification without gaps", func() bool {
-		v, err := c.verify(1, node.VerifyOptions{})
+		v, err := c.verify(1, integrity.VerifyOptions{})
 		if len(v.differences) > 0 {
 			t.Fatalf("differences: %+v", v.differences)
 		}
@@ -120,20 +121,20 @@ func TestDivergence(t *testing.T) {
 	var v verdict
 	testwait.True(t, "a complete verification", func() bool {
 		var err error
-		v, err = c.verify(id, node.VerifyOptions{Repair: true})
+		v, err = c.verify(id, integrity.VerifyOptions{Repair: true})
 		return err == nil && len(v.incomplete) == 0
 	})
 	if len(v.differences) != 1 {
 		t.Fatalf("found %+v", v.differences)
 	}
 	d := v.differences[0]
-	if d.Kind != node.KindDivergence || d.Repaired || d.Offset != offset || len(d.Copies) != 3 {
+	if d.Kind != integrity.KindDivergence || d.Repaired || d.Offset != offset || len(d.Copies) != 3 {
 		t.Fatalf("found %+v, want a divergence at offset %d", d, offset)
 	}
 	same := make(map[uint32]int)
 	for _, at := range d.Copies {
 		same[at.CRC]++
-		if at.State != node.CopyIntact || at.Pos != pos || at.Repair != "" {
+		if at.State != integrity.CopyIntact || at.Pos != pos || at.Repair != "" {
 			t.Errorf("found %+v, want an intact copy at byte %d", at, pos)
 		}
 	}
@@ -168,7 +169,7 @@ func TestLostBeginning(t *testing.T) {
 	}
 	c.Restart(id)
 	testwait.True(t, "a verification that says so", func() bool {
-		v, err := c.verify(1+r.Int32N(3), node.VerifyOptions{})
+		v, err := c.verify(1+r.Int32N(3), integrity.VerifyOptions{})
 		if len(v.differences) > 0 {
 			t.Fatalf("found %+v", v.differences)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -23,17 +24,17 @@ import (
 
 // verdict is what a verification of the cluster said.
 type verdict struct {
-	differences []node.Difference
-	incomplete  []node.Incomplete
-	done        node.VerifyProgress
+	differences []integrity.Difference
+	incomplete  []integrity.Incomplete
+	done        integrity.VerifyProgress
 }
 
 // verify has a node verify the cluster.
-func (c *Cluster) verify(at int32, opts node.VerifyOptions) (v verdict, err error) {
+func (c *Cluster) verify(at int32, opts integrity.VerifyOptions) (v verdict, err error) {
 	return verifyAt(c.nodes[at].Node.HTTPAddr(), opts)
 }
 
-func verifyAt(addr string, opts node.VerifyOptions) (v verdict, err error) {
+func verifyAt(addr string, opts integrity.VerifyOptions) (v verdict, err error) {
 	body, err := json.Marshal(opts)
 	if err != nil {
 		return v, err
@@ -46,7 +47,7 @@ func verifyAt(addr string, opts node.VerifyOptions) (v verdict, err error) {
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, 4<<20)
 	for lines.Scan() {
-		var e node.VerifyEvent
+		var e integrity.VerifyEvent
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			return v, fmt.Errorf("%s: %q: %w", resp.Status, lines.Text(), err)
 		}
@@ -65,7 +66,7 @@ func verifyAt(addr string, opts node.VerifyOptions) (v verdict, err error) {
 	return v, fmt.Errorf("%s: no end (%v)", resp.Status, lines.Err())
 }
 
-func (c *Cluster) mustVerify(at int32, opts node.VerifyOptions) verdict {
+func (c *Cluster) mustVerify(at int32, opts integrity.VerifyOptions) verdict {
 	c.t.Helper()
 	v, err := c.verify(at, opts)
 	if err != nil {
@@ -77,7 +78,7 @@ func (c *Cluster) mustVerify(at int32, opts node.VerifyOptions) verdict {
 // mustBeClean waits for a verification without differences or gaps.
 func (c *Cluster) mustBeClean(at int32) verdict {
 	c.t.Helper()
-	v := c.mustVerify(at, node.VerifyOptions{})
+	v := c.mustVerify(at, integrity.VerifyOptions{})
 	if len(v.differences) > 0 || len(v.incomplete) > 0 || v.done.Batches == 0 {
 		c.t.Fatalf("want a clean verification of some batches, got %+v", v)
 	}
@@ -159,9 +160,9 @@ func verifiable(t *testing.T, records int) (*Cluster, *kgo.Client) {
 }
 
 // damagedCopies are those of a difference.
-func damagedCopies(d node.Difference) (all []node.Copy) {
+func damagedCopies(d integrity.Difference) (all []integrity.Copy) {
 	for _, copy := range d.Copies {
-		if copy.State == node.CopyDamaged {
+		if copy.State == integrity.CopyDamaged {
 			all = append(all, copy)
 		}
 	}
@@ -195,20 +196,20 @@ func TestVerifyFindsFlips(t *testing.T) {
 		flipBit(t, name, pos, bit)
 		damaged := fileBytes(t, name)
 		what := fmt.Sprintf("byte %d of %s", pos, name)
-		v := c.mustVerify(1+r.Int32N(3), node.VerifyOptions{})
+		v := c.mustVerify(1+r.Int32N(3), integrity.VerifyOptions{})
 		if len(v.differences) != 1 || len(v.incomplete) != 0 {
 			t.Fatalf("%s: found %+v", what, v)
 		}
 		d := v.differences[0]
 		bad := damagedCopies(d)
-		if d.Kind != node.KindDamage || d.Repaired || len(d.Copies) != 3 || len(bad) != 1 || bad[0].Node != id || bad[0].File != name || bad[0].Reason == "" ||
+		if d.Kind != integrity.KindDamage || d.Repaired || len(d.Copies) != 3 || len(bad) != 1 || bad[0].Node != id || bad[0].File != name || bad[0].Reason == "" ||
 			bad[0].Pos > pos || pos >= bad[0].Pos+160<<10 {
 			t.Fatalf("%s: found %+v", what, d)
 		}
 		if fileBytes(t, name) != damaged {
 			t.Fatalf("%s: the file was changed by a verification without repair", what)
 		}
-		v = c.mustVerify(1+r.Int32N(3), node.VerifyOptions{Repair: true})
+		v = c.mustVerify(1+r.Int32N(3), integrity.VerifyOptions{Repair: true})
 		if len(v.differences) != 1 || !v.differences[0].Repaired {
 			t.Fatalf("%s: repair says %+v", what, v)
 		}
@@ -243,7 +244,7 @@ func TestNoWholeCopy(t *testing.T) {
 		flipBit(t, files[id], 1000+r.Int64N(1000), r.IntN(8))
 		damaged[id] = fileBytes(t, files[id])
 	}
-	v := c.mustVerify(2, node.VerifyOptions{Repair: true})
+	v := c.mustVerify(2, integrity.VerifyOptions{Repair: true})
 	if len(v.differences) != 1 || v.differences[0].Repaired || len(damagedCopies(v.differences[0])) != 3 {
 		t.Fatalf("found %+v", v)
 	}
@@ -287,7 +288,7 @@ func TestDamagedAlone(t *testing.T) {
 	name := c.logFiles(1)[0]
 	c.mustBeClean(1)
 	flipBit(t, name, 1000, 1)
-	if v := c.mustVerify(1, node.VerifyOptions{Repair: true}); len(v.differences) != 1 || v.differences[0].Repaired {
+	if v := c.mustVerify(1, integrity.VerifyOptions{Repair: true}); len(v.differences) != 1 || v.differences[0].Repaired {
 		t.Fatalf("found %+v", v)
 	}
 	if n := c.metric(t, 1, "raftsman_segments_damaged"); n != 1 {
@@ -326,7 +327,7 @@ func TestDamagedAndLetGo(t *testing.T) {
 			})
 			c.Restart(id)
 			testwait.True(t, "the replica to follow", func() bool {
-				v, err := c.verify(id, node.VerifyOptions{})
+				v, err := c.verify(id, integrity.VerifyOptions{})
 				return err == nil && len(v.differences) == 0 && len(v.incomplete) == 0 && v.done.Batches > 0
 			})
 		})
@@ -356,7 +357,7 @@ func TestDamagedAtOpen(t *testing.T) {
 	c.Restart(id)
 	fill(t, client, "v", 30, 1) // goes on meanwhile
 	testwait.True(t, "the replica to be mended", func() bool {
-		v, err := c.verify(id, node.VerifyOptions{})
+		v, err := c.verify(id, integrity.VerifyOptions{})
 		return err == nil && len(v.differences) == 0 && len(v.incomplete) == 0
 	})
 	for _, name := range files[:len(files)-1] {
@@ -389,7 +390,7 @@ func TestDamagedAtRead(t *testing.T) {
 			next++
 		})
 	}
-	if v := c.mustVerify(leader, node.VerifyOptions{Repair: true}); len(v.incomplete) > 0 {
+	if v := c.mustVerify(leader, integrity.VerifyOptions{Repair: true}); len(v.incomplete) > 0 {
 		t.Fatal(v)
 	}
 	if fileBytes(t, name) != before {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/torture"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // loseMajority destroys two nodes, after a third has missed records and steps. The inspection
@@ -87,7 +87,7 @@ func (o *operator) findUnequalReplicas(ctx context.Context) error {
 	return err
 }
 
-func (o *operator) replicaState(ctx context.Context, n torture.Node, p health.Partition) (s node.SurvivorState, err error) {
+func (o *operator) replicaState(ctx context.Context, n torture.Node, p health.Partition) (s admin.SurvivorState, err error) {
 	err = o.Get(ctx, n, fmt.Sprintf("/partition/recover?topic=%s&partition=%d", p.Topic, p.Partition), &s)
 	return s, err
 }
