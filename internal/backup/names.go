@@ -53,11 +53,11 @@ func putDocument(ctx context.Context, place Place, name string, doc any) (sha256
 // parseDocument splits a document's name, without its directory, at its checksum.
 func parseDocument(base string) (name, sha256 string, ok bool) {
 	base, ok = strings.CutSuffix(base, documentSuffix)
-	i := strings.LastIndexByte(base, '-')
-	if !ok || i < 0 || !isSum(base[i+1:]) {
+	name, sha256, _ = strings.CutLast(base, "-")
+	if !ok || !isSum(sha256) {
 		return "", "", false
 	}
-	return base[:i], base[i+1:], true
+	return name, sha256, true
 }
 
 // listParts finds the parts of a backup: topic id and partition to SHA-256.

@@ -128,8 +128,8 @@ func (e *Etcd) validate(p *problems) {
 // withoutPassword is an endpoint as it may be shown.
 func withoutPassword(ep string) string {
 	scheme, rest, _ := strings.Cut(ep, "://")
-	if at := strings.LastIndex(rest, "@"); at >= 0 {
-		return scheme + "://***" + rest[at:]
+	if _, host, found := strings.CutLast(rest, "@"); found {
+		return scheme + "://***@" + host
 	}
 	return ep
 }

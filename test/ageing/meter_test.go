@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/pprof"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func (m *meter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	measureGoroutines(u)
 	u.add(startTime, "", m.startTime.Milliseconds())
 	u.add(startRead, "", m.startRead)
-	if err := errors.Join(m.startErr, measureMapped(u), measureOpenFiles(u), m.measureSeries(u), m.measureDisk(u)); err != nil {
+	if err := errors.Join(m.startErr, measureLeaked(u), measureMapped(u), measureOpenFiles(u), m.measureSeries(u), m.measureDisk(u)); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
@@ -86,6 +87,17 @@ func measureGoroutines(u usage) {
 		origin, _ := originOf(r.Stack())
 		u.add(goroutines, origin, 1)
 	}
+}
+
+// measureLeaked counts the goroutines that wait for something that no other goroutine can reach.
+func measureLeaked(u usage) error {
+	var stacks strings.Builder
+	profile := pprof.Lookup("goroutineleak")
+	if err := profile.WriteTo(&stacks, 1); err != nil {
+		return err
+	}
+	u.add(leaked, stacks.String(), int64(profile.Count()))
+	return nil
 }
 
 func readProfile[R any](read func([]R) (int, bool)) (records []R) {

@@ -18,6 +18,7 @@ const (
 	etcdHeap      quantity = "live heap of etcd, bytes"
 	mapped        quantity = "mapped memory, bytes"
 	goroutines    quantity = "goroutines"
+	leaked        quantity = "leaked goroutines"
 	openFiles     quantity = "open files"
 	series        quantity = "metric series"
 	staleSeries   quantity = "series of deleted names"
@@ -53,6 +54,7 @@ var bounds = []struct {
 	{etcdHeap, growth(8 << 20)},
 	{mapped, growth(8 << 20)},
 	{goroutines, growth(25)},
+	{leaked, ceiling(0)},
 	{openFiles, growth(12)},
 	{series, growth(100)}, // a series appears with the first use of an API or error code
 	{staleSeries, ceiling(0)},

@@ -212,7 +212,8 @@ func (v *Verifier) Verify(ctx context.Context, token string, now time.Time) (Bea
 		return Bearer{}, jwt.ErrTokenExpired
 	}
 	claim := cmp.Or(v.cfg.Claim, "sub")
-	who := Bearer{Expires: exp.Time, ID: fmt.Sprintf("%.16x", sha256.Sum256([]byte(token[:strings.LastIndexByte(token, '.')])))}
+	signed, _, _ := strings.CutLast(token, ".")
+	who := Bearer{Expires: exp.Time, ID: fmt.Sprintf("%.16x", sha256.Sum256([]byte(signed)))}
 	if who.User, _ = claims[claim].(string); who.User == "" {
 		return Bearer{}, fmt.Errorf("token has no claim %q", claim)
 	}

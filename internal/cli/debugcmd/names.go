@@ -116,8 +116,7 @@ func (n replicaNames) addFrame(f wal.Frame) []uint32 {
 // slotIn reads …/partitions/REPLICA/SLOT/…, and returns 0 for a number that the path lacks.
 func slotIn(name string) (replica uint64, slot uint32) {
 	abs, _ := filepath.Abs(name)
-	if i := strings.LastIndex(abs, "/partitions/"); i >= 0 {
-		_, _ = fmt.Sscanf(abs[i:], "/partitions/%d/%d/", &replica, &slot)
-	}
+	_, below, _ := strings.CutLast(abs, "/partitions/")
+	_, _ = fmt.Sscanf(below, "%d/%d/", &replica, &slot)
 	return replica, slot
 }

@@ -74,10 +74,9 @@ func (f *fileFlags) read(cmd *cobra.Command, name string) (s catalog.Schema, _ e
 func parseReference(text string) (catalog.Reference, error) {
 	name, subject, _ := strings.Cut(text, "=")
 	ref := catalog.Reference{Name: name, Subject: strings.TrimSuffix(subject, ":latest"), Version: catalog.Latest}
-	if at := strings.LastIndexByte(subject, ':'); at >= 0 {
-		if number, err := strconv.Atoi(subject[at+1:]); err == nil {
-			ref.Subject, ref.Version = subject[:at], number
-		}
+	bare, version, _ := strings.CutLast(subject, ":")
+	if number, err := strconv.Atoi(version); err == nil {
+		ref.Subject, ref.Version = bare, number
 	}
 	if name == "" || ref.Subject == "" || ref.Version == 0 {
 		return ref, fmt.Errorf("--reference %q: use NAME=SUBJECT or NAME=SUBJECT:VERSION, where NAME is what the schema imports", text)

@@ -115,13 +115,10 @@ func masked(name, value string) string {
 	if !ok {
 		return value
 	}
-	at := strings.LastIndex(rest, "@")
-	if at < 0 {
+	login, host, hasLogin := strings.CutLast(rest, "@")
+	user, _, hasPassword := strings.Cut(login, ":")
+	if !hasLogin || !hasPassword {
 		return value
 	}
-	user, _, ok := strings.Cut(rest[:at], ":")
-	if !ok {
-		return value
-	}
-	return scheme + "://" + user + ":***" + rest[at:]
+	return scheme + "://" + user + ":***@" + host
 }

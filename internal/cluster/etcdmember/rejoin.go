@@ -183,8 +183,8 @@ func (m *Membership) announce(ctx context.Context, cli *clientv3.Client, id uint
 	url := m.peerURLText()
 	_, err := cli.MemberUpdate(ctx, id, []string{url})
 	if errors.Is(err, rpctypes.ErrPeerURLExist) {
-		port := strings.LastIndex(url, ":") + 1
-		_, err = cli.MemberUpdate(ctx, id, []string{url[:port] + "0" + url[port:]})
+		host, port, _ := strings.CutLast(url, ":")
+		_, err = cli.MemberUpdate(ctx, id, []string{host + ":0" + port})
 	}
 	if err != nil {
 		return fmt.Errorf("tell etcd this node's new address: %w", err)

@@ -15,12 +15,12 @@ import (
 
 // ParseRecord reads CLIENT/NUMBER.
 func ParseRecord(text string) (Record, bool) {
-	at := strings.LastIndexByte(text, '/')
-	if at < 0 {
+	client, number, found := strings.CutLast(text, "/")
+	if !found {
 		return Record{}, false
 	}
-	n, err := strconv.ParseInt(text[at+1:], 10, 64)
-	return Record{text[:at], n}, err == nil && n >= 0
+	n, err := strconv.ParseInt(number, 10, 64)
+	return Record{client, n}, err == nil && n >= 0
 }
 
 // maxLine bounds a line: the records of one fetch.
