@@ -19,7 +19,10 @@ RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 $(VERBOSE) -race
 # The flags for simulated time. See docs/adr/0028-simulation.md.
 SIMULATED    = $(shell CGO_ENABLED=0 GOFLAGS="$(GOFLAGS)" go run ./internal/testkit/simgo) -tags=invariants,simulation -ldflags=-checklinkname=0
 SIMULATION   = $(TEST) $(SIMULATED) -v -timeout 0 ./internal/torture/simulation
-ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.6.16
+ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.7.5
+# Debian 12 has 3.4.
+OLDER_ETCD  ?= debian 3.5.37 3.6.18
+ETCD_TESTS  := Etcd(Lost|Split|WithoutLeader|OutOfSpace|Snapshot|TLS|Users)|WithoutEtcd|ProbesWithoutEtcd|KeysDeletedByHand|EtcdctlManual
 FUZZTIME    ?= 30s
 # Packages with files for the build tag next: see internal/featurelevel.
 NEXT        := ./internal/featurelevel ./internal/cluster ./internal/replica/partition ./internal/raftnet
@@ -151,6 +154,13 @@ ifndef RUN
 endif
 	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 50m -v -run '$(value RUN)' ./test/system/... $(ARGS)
 
+.PHONY: test-etcd
+test-etcd: prepare build build-etcd ## the system tests of etcd, with the older servers that raftsman supports
+	for version in $(OLDER_ETCD); do \
+		ETCD=$$(./test/install-etcd.sh $$version) && export ETCD && $$ETCD --version && \
+		./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 20m -v -run '^Test($(ETCD_TESTS))$$' ./test/system || exit; \
+	done
+
 .PHONY: test-azure
 test-azure: prepare build build-etcd ## the Azure store, tiering and backups on Azurite; needs npm
 	$(TEST) $(IN_MEMORY) -tags system,azurite -timeout 15m -v -run '^TestAzurite$$' ./internal/storage/objstore ./test/system
@@ -204,7 +214,7 @@ replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must b
 	RAFTSMAN_DRIVER=simulated $(SIMULATION) -run '^TestReplay$$'
 
 # The second tier. The first is .ci/run.
-SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-budgets test-clients-all \
+SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
 	test-differential test-azure test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
 	mutations fuzz-planted compat-planted torture-planted
 

@@ -15,7 +15,7 @@ x-confined: &confined
   logging: *logging
 
 x-etcd: &etcd
-  image: ${ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.6.16}
+  image: ${ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.7.5}
   restart: unless-stopped
   logging: *logging
   stop_grace_period: 10s

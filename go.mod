@@ -11,9 +11,18 @@ go 1.27.0
 //     refuses candidates that are no voters in its own, possibly outdated, configuration; it checks the request's id,
 //     and records its vote under the address.
 //   - kmsg: The decoder trusts the counts in a request.
-//   - etcd client: Watch blocks until the server acknowledges it. Watches share one stream and its token.
-//   - etcd server: It reads trusted CAs only at its start, and checks names in certificates but not URIs.
+//   - etcd client: It connects only for its first request. Watch blocks until the server acknowledges it. Watches
+//     share one stream and its token.
+//   - etcd server: It reads trusted CAs only at its start, and checks names in certificates but not URIs. It raises its
+//     storage format by itself (internal/cluster/etcdmember/version.go).
+//   - gRPC: It reads from a socket's descriptor, which a simulated socket lacks.
 //   - Linux: Pages count as clean after a failed fsync, so a retry proves nothing.
+//
+// These are not the latest releases:
+//
+//   - raft-boltdb: 2.3.1 imports a package that was removed from the go-metrics of raft 1.8.
+//   - connect and grpcreflect: The Go clients in api/ take and return the types of version 1, so version 2 would
+//     break every program that uses them.
 
 require (
 	connectrpc.com/connect v1.21.1

@@ -1,6 +1,6 @@
 # raftsman from source. The context is the repository:
 #   docker build -t raftsman:dev --build-arg VERSION=v$(deploy/packages/version.sh) --build-arg REVISION=$(git rev-parse HEAD) -f deploy/Dockerfile .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 ARG VERSION
 WORKDIR /src
 COPY go.mod go.sum ./

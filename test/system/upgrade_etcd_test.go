@@ -82,7 +82,8 @@ func testRollbackOfSoleMember(t *testing.T, released string) {
 	current := harness.Binary(t, "raftsman")
 	e := embeddedUpgrade{site: newSite(t, 3)}
 	e.serve[0][0] = released
-	e.up(1, "--bootstrap")
+	e.serve[0] = append(e.serve[0], loopbackDiscovery(t)...)
+	e.up(1, "--bootstrap", "--discover")
 	e.works("on the release")
 	for _, program := range []string{current, released, current} {
 		e.Node(1).MustKill()

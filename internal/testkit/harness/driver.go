@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -52,6 +53,7 @@ func Binary(t testing.TB, name string) string {
 }
 
 // SpawnEtcd starts n members of etcd, and does not wait. The scheme is that of the client URLs.
+// The variable ETCD can name another server than bin/etcd.
 func (c *Processes) SpawnEtcd(n int, scheme string, flags ...string) {
 	c.t.Helper()
 	var members []string
@@ -60,8 +62,9 @@ func (c *Processes) SpawnEtcd(n int, scheme string, flags ...string) {
 		c.EtcdURL, c.EtcdPeerURL = append(c.EtcdURL, scheme+"://"+a[0]), append(c.EtcdPeerURL, "http://"+a[1])
 		members = append(members, fmt.Sprintf("e%d=%s", i, c.EtcdPeerURL[i]))
 	}
+	server := cmp.Or(os.Getenv("ETCD"), Binary(c.t, "etcd"))
 	for i, peer := range c.EtcdPeerURL {
-		c.Etcds = append(c.Etcds, c.Spawn(fmt.Sprint("etcd-", i), append([]string{Binary(c.t, "etcd"),
+		c.Etcds = append(c.Etcds, c.Spawn(fmt.Sprint("etcd-", i), append([]string{server,
 			"--name", fmt.Sprint("e", i), "--data-dir", c.EtcdDir(i),
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--listen-client-urls", c.EtcdURL[i], "--advertise-client-urls", c.EtcdURL[i],
