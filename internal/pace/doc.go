@@ -1,2 +1,2 @@
-// Package pace has the rate limiter, the cancellable sleep and the backoff.
+// Package pace limits bytes per second with x/time/rate, and has the cancellable sleep and the backoff.
 package pace

@@ -1,68 +1,65 @@
 package pace
 
 import (
-	"cmp"
 	"context"
-	"sync"
-	"sync/atomic"
+	"math"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
-// Limiter lets no more than Rate bytes pass in a second, over all its callers together, in the
-// order in which they come. Time in which nothing passes is not saved up for a burst.
-type Limiter struct {
-	Rate  int64 // bytes per second; 0 or less is no limit
-	Clock Clock // nil is real time
+// burstTime is how much idle time a limiter saves up. It is short, because a burst delays clients' writes.
+const burstTime = 10 * time.Millisecond
 
-	override atomic.Int64
-
-	mu   sync.Mutex
-	free time.Time // when the bytes reserved so far have passed
+// NewLimiter returns a limiter of bytes per second. A rate of 0 is unset, and a negative one is lifted: neither limits.
+func NewLimiter(bytesPerSecond int64) *rate.Limiter {
+	l := new(rate.Limiter)
+	SetRate(l, bytesPerSecond)
+	return l
 }
 
-// Clock replaces real time in tests that cannot use testing/synctest.
-type Clock interface {
-	Now() time.Time
-	Sleep(ctx context.Context, d time.Duration) error
+// SetRate changes the rate for the bytes that are reserved from now on.
+func SetRate(l *rate.Limiter, bytesPerSecond int64) {
+	limit := rate.Limit(bytesPerSecond)
+	if limit < 0 {
+		limit = rate.Inf
+	}
+	l.SetBurst(int(max(bytesPerSecond/int64(time.Second/burstTime), 1)))
+	l.SetLimit(limit)
 }
 
-// Override replaces Rate for the bytes that are reserved from now on. 0 returns to Rate.
-func (l *Limiter) Override(rate int64) { l.override.Store(rate) }
-
-// IsSet reports whether there is a Rate or an Override, even a negative one.
-func (l *Limiter) IsSet() bool { return l.Rate != 0 || l.override.Load() != 0 }
-
-// Limit returns the rate that applies now; 0 is no limit.
-func (l *Limiter) Limit() int64 { return max(cmp.Or(l.override.Load(), l.Rate), 0) }
-
-// Reserve counts n bytes against the rate, and returns how long they have to wait.
-func (l *Limiter) Reserve(n int64) time.Duration {
-	rate := l.Limit()
-	if rate <= 0 {
+// Rate returns a limiter's bytes per second: 0 if it is unset or nil, and -1 if it is lifted.
+func Rate(l *rate.Limiter) int64 {
+	if l == nil {
 		return 0
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	if limit := l.Limit(); limit < math.MaxInt64 {
+		return int64(math.Ceil(float64(limit)))
+	}
+	return -1
+}
+
+// Reserve counts n bytes, which may exceed the burst, and returns how long they have to wait.
+func Reserve(l *rate.Limiter, n int64) (wait time.Duration) {
 	now := time.Now()
-	if l.Clock != nil {
-		now = l.Clock.Now()
+	for n > 0 && Rate(l) > 0 {
+		step := min(n, int64(l.Burst()))
+		delay := l.ReserveN(now, int(step)).DelayFrom(now)
+		if delay == rate.InfDuration { // SetRate came between, or the wait exceeds a Duration
+			break
+		}
+		wait = delay
+		n -= step
 	}
-	if l.free.Before(now) {
-		l.free = now
-	}
-	l.free = l.free.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
-	return l.free.Sub(now)
+	return wait
 }
 
 // Wait returns when n bytes may pass, or ctx has ended.
-func (l *Limiter) Wait(ctx context.Context, n int64) error {
-	switch {
-	case l.Limit() <= 0:
-		return context.Cause(ctx)
-	case l.Clock != nil:
-		return l.Clock.Sleep(ctx, l.Reserve(n))
+func Wait(ctx context.Context, l *rate.Limiter, n int64) error {
+	if wait := Reserve(l, n); wait > 0 {
+		return Sleep(ctx, wait)
 	}
-	return Sleep(ctx, l.Reserve(n))
+	return context.Cause(ctx)
 }
 
 // Sleep returns after a time, or when ctx has ended.

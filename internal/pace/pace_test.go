@@ -18,54 +18,56 @@ func TestBackoff(t *testing.T) {
 	}
 }
 
-func TestLimiterSavesNothingUp(t *testing.T) {
+func TestIdleTimeIsHardlySavedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := Limiter{Rate: 100}
+		l := NewLimiter(1000)
 		for range 2 {
 			time.Sleep(time.Hour) // fake time
 			began := time.Now()
-			if err := errors.Join(l.Wait(t.Context(), 1), l.Wait(t.Context(), 249), l.Wait(t.Context(), 50)); err != nil || time.Since(began) != 3*time.Second {
-				t.Errorf("waited %s, %v", time.Since(began), err)
+			err := errors.Join(Wait(t.Context(), l, 10), Wait(t.Context(), l, 2490), Wait(t.Context(), l, 500))
+			if took := time.Since(began).Round(time.Millisecond); err != nil || took != 3*time.Second-burstTime {
+				t.Errorf("waited %s, %v", took, err)
 			}
 		}
 	})
 }
 
-func TestLimiterIsShared(t *testing.T) {
+func TestCallersQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := Limiter{Rate: 100}
-		if a, b := l.Reserve(100), l.Reserve(50); a != time.Second || b != 1500*time.Millisecond {
-			t.Errorf("two callers at once wait %v and %v", a, b)
+		l := NewLimiter(1000)
+		first := Reserve(l, 1000)
+		if second := Reserve(l, 500); (second - first).Round(time.Millisecond) != time.Second/2 {
+			t.Errorf("two callers at once wait %v and %v", first, second)
 		}
 	})
 }
 
-func TestLimiterWaitEnds(t *testing.T) {
+func TestWaitEnds(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("cause")
 	cancel(cause)
-	if err := (&Limiter{Rate: 1}).Wait(ctx, 1<<20); !errors.Is(err, cause) {
+	if err := Wait(ctx, NewLimiter(1), 1000); !errors.Is(err, cause) {
 		t.Errorf("with an ended context: %v", err)
-	}
-	if err := (&Limiter{Rate: -1}).Wait(t.Context(), 1<<40); err != nil {
-		t.Errorf("without a limit: %v", err)
 	}
 }
 
-func TestOverrideReplacesTheRate(t *testing.T) {
+func TestSetRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		check := func(l *Limiter, override int64, want time.Duration) {
+		l := NewLimiter(0)
+		check := func(rate int64, want time.Duration) {
 			t.Helper()
-			l.Override(override)
+			SetRate(l, rate)
 			began := time.Now()
-			if err := l.Wait(t.Context(), 100); err != nil || time.Since(began) != want {
-				t.Errorf("waited %s, want %s: %v", time.Since(began), want, err)
+			err := Wait(t.Context(), l, 10_000)
+			if took := time.Since(began).Round(time.Second / 10); err != nil || took != want || Rate(l) != rate {
+				t.Errorf("at rate %d: waited %s, want %s: %v", Rate(l), took, want, err)
 			}
 		}
-		limited, unlimited := &Limiter{Rate: 50}, &Limiter{Rate: -1}
-		check(limited, 100, time.Second)
-		check(limited, 0, 2*time.Second)
-		check(unlimited, 10, 10*time.Second)
-		check(unlimited, 0, 0)
+		check(0, 0)
+		check(10_000, time.Second)
+		check(5000, 2*time.Second)
+		check(-1, 0)
+		check(1000, 10*time.Second)
+		check(0, 0)
 	})
 }

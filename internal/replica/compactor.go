@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -29,7 +30,7 @@ const (
 // of this node, several at a time. They share CompactionRate and CompactionMemory.
 type Compactor struct {
 	CompactorOptions
-	pace   pace.Limiter
+	pace   *rate.Limiter
 	kick   chan struct{}
 	memory *semaphore.Weighted // of CompactionMemory
 
@@ -56,7 +57,7 @@ type compactionJob struct {
 
 func NewCompactor(opts CompactorOptions) (*Compactor, error) {
 	c := &Compactor{
-		CompactorOptions: opts, pace: pace.Limiter{Rate: opts.CompactionRate}, kick: make(chan struct{}, 1),
+		CompactorOptions: opts, pace: pace.NewLimiter(opts.CompactionRate), kick: make(chan struct{}, 1),
 		waiting: make(map[compactionKey]*compactionJob), running: make(map[compactionKey]bool),
 		memory: semaphore.NewWeighted(opts.CompactionMemory),
 	}
@@ -167,7 +168,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 		Memory: memory,
 		Wait: func(ctx context.Context, bytes int) error {
 			defer jobs.Compaction.Begin(c.Board, key)
-			return c.Scheduler.Follow(ctx, &c.pace, int64(bytes))
+			return c.Scheduler.Follow(ctx, c.pace, int64(bytes))
 		},
 	})
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -60,7 +62,7 @@ func (p *pursuits) suspend(peer uint64, state pursuit) {
 
 // proposalLimit is how fast a leader proposes while a follower catches up by segments.
 type proposalLimit struct {
-	throttle *pace.Limiter
+	throttle *rate.Limiter
 	until    time.Time
 }
 
@@ -76,7 +78,7 @@ func (g *Group) Pace(bytes int) time.Duration {
 		g.pace.CompareAndSwap(p, nil)
 		return 0
 	}
-	return min(p.throttle.Reserve(int64(bytes)), time.Until(p.until))
+	return min(pace.Reserve(p.throttle, int64(bytes)), time.Until(p.until))
 }
 
 // mayEase says that producers may be slowed down for the follower: it is no new replica,
@@ -98,7 +100,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	}
 	stuck := s.smallRounds > easeRounds
 	if s.eased.IsZero() {
-		rate := float64(s.throttle.Rate)
+		rate := float64(pace.Rate(s.throttle))
 		if s.throttle == s.g.host.throttle {
 			rate = float64(s.g.host.catchUpRate()) / float64(max(1, s.g.host.places.busy()))
 		}
@@ -118,7 +120,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	if last := s.eased.Add(easeMost); until.After(last) {
 		until = last
 	}
-	limit := &pace.Limiter{Rate: max(int64(got/2), s.least)}
+	limit := pace.NewLimiter(max(int64(got/2), s.least))
 	if sent < easeBytes && !stuck { // it does not tell how fast the follower gets it
 		old := s.g.pace.Load()
 		if old == nil {

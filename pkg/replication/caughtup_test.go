@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // TestRounds: a follower has caught up when what was there at a round's beginning
@@ -41,21 +39,23 @@ type ask struct {
 	ok                bool
 }
 
-// blockingClock signals each Sleep on waits, and blocks it until release is closed.
-type blockingClock struct{ waits, release chan struct{} }
+// heldStager signals each Stage on waits, and blocks it until release is closed.
+type heldStager struct {
+	*filed
+	waits, release chan struct{}
+}
 
-func (blockingClock) Now() time.Time { return time.Now() }
-
-func (c blockingClock) Sleep(ctx context.Context, _ time.Duration) error {
+func (s heldStager) Stage(ctx context.Context, manifest []byte, fetch Fetch, progress func(done, total int64)) error {
 	select {
-	case c.waits <- struct{}{}:
+	case s.waits <- struct{}{}:
 	default:
 	}
 	select {
-	case <-c.release:
+	case <-s.release:
+		return s.filed.Stage(ctx, manifest, fetch, progress)
 	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	return context.Cause(ctx)
 }
 
 // TestEmptyReplicaIsNoVoter: as long as a new replica of a partition with few
@@ -66,8 +66,7 @@ func TestEmptyReplicaIsNoVoter(t *testing.T) {
 	waits, release := make(chan struct{}, 64), make(chan struct{})
 	open := func(id int32, initial []uint64) {
 		host, m := h.up[id], &filed{}
-		host.moves.out = &pace.Limiter{Rate: 1, Clock: blockingClock{waits, release}}
-		g, err := host.OpenGroup(GroupConfig{Replica: uint64(id) * 10, Name: "list", Initial: initial, StateMachine: m, Membership: m})
+		g, err := host.OpenGroup(GroupConfig{Replica: uint64(id) * 10, Name: "list", Initial: initial, StateMachine: heldStager{m, waits, release}, Membership: m})
 		if err != nil {
 			t.Fatal(err)
 		}

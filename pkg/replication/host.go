@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
@@ -37,7 +39,7 @@ type Host struct {
 	failover  *failover
 	sources   sources
 	places    stagePlaces
-	throttle  *pace.Limiter // of the segments that are sent to followers
+	throttle  *rate.Limiter // of the segments that are sent to followers
 	moves     moveThrottles
 	scheduler *iosched.Scheduler
 	defeats   defeats
@@ -75,7 +77,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.failover, h.scheduler = newFailover(h), schedulerOf(cfg.Space)
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
-	h.places.max, h.throttle = cfg.CatchUps, &pace.Limiter{Rate: cfg.CatchUpRate}
+	h.places.max, h.throttle = cfg.CatchUps, pace.NewLimiter(cfg.CatchUpRate)
 	h.moves, h.targetReached = newMoveThrottles(cfg.MoveRate), make(chan struct{}, 1)
 	defer func() {
 		if err != nil {

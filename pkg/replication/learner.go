@@ -1,11 +1,13 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/pace"
 )
@@ -16,13 +18,16 @@ import (
 // they are sent. What the group commits meanwhile is exempt (moveCredits).
 
 // moveThrottles are a node's, of all its groups.
-type moveThrottles struct{ out, in *pace.Limiter }
+type moveThrottles struct {
+	out, in    *rate.Limiter
+	configured int64 // Config.MoveRate
+}
 
 // SetMoveRates replaces Config.MoveRate for sending and for receiving, also in the moves that are
 // running. A rate of 0 returns to Config.MoveRate.
 func (h *Host) SetMoveRates(send, receive int64) {
-	h.moves.out.Override(send)
-	h.moves.in.Override(receive)
+	pace.SetRate(h.moves.out, cmp.Or(send, h.moves.configured))
+	pace.SetRate(h.moves.in, cmp.Or(receive, h.moves.configured))
 }
 
 const (
@@ -63,7 +68,7 @@ func (g *Group) isNew() bool {
 }
 
 // throttleTo is what segments for a follower have to pass.
-func (g *Group) throttleTo(follower uint64) *pace.Limiter {
+func (g *Group) throttleTo(follower uint64) *rate.Limiter {
 	if g.isLearner(follower) {
 		return g.host.moves.out
 	}

@@ -1,31 +1,22 @@
 package replication
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"golang.org/x/time/rate"
 )
 
-// sleepClock advances only when somebody sleeps, and then at once.
-type sleepClock struct{ slept atomic.Int64 }
-
-func (c *sleepClock) Now() time.Time { return time.Unix(1000, c.slept.Load()) }
-
-func (c *sleepClock) Sleep(ctx context.Context, d time.Duration) error {
-	c.slept.Add(int64(d))
-	return context.Cause(ctx)
-}
-
-// counted returns a limiter that never blocks, and a function that adds up the waits it has imposed.
-func counted(rate int64) (l *pace.Limiter, waited func() time.Duration) {
-	c := new(sleepClock)
-	return &pace.Limiter{Rate: rate, Clock: c}, func() time.Duration { return time.Duration(c.slept.Load()) }
+// counted returns a limiter that neither blocks nor refills, and the time that its bytes would have taken at a rate.
+func counted(bytesPerSecond int64) (l *rate.Limiter, waited func() time.Duration) {
+	const tokens = 1 << 40
+	l = rate.NewLimiter(1e-9, tokens)
+	return l, func() time.Duration {
+		return time.Duration(tokens-l.Tokens()+0.5) * time.Second / time.Duration(bytesPerSecond)
+	}
 }
 
 // TestNewReplicaIsPaced: a new replica of a partition with some history is sent

@@ -6,21 +6,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"golang.org/x/time/rate"
 )
 
 func TestSetMoveRates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &Host{moves: moveThrottles{out: &pace.Limiter{Rate: 100}, in: &pace.Limiter{Rate: 100}}}
-		check := func(send, receive int64, wantOut, wantIn time.Duration) {
-			t.Helper()
-			h.SetMoveRates(send, receive)
-			if out, in := h.moves.out.Reserve(100), h.moves.in.Reserve(100); out != wantOut || in != wantIn {
-				t.Errorf("sending waits %s, and receiving %s", out, in)
-			}
-		}
-		check(50, 10, 2*time.Second, 10*time.Second)
-		check(0, 0, 3*time.Second, 11*time.Second) // one more second each
+		h := &Host{moves: newMoveThrottles(100)}
+		h.SetMoveRates(50, -1)
+		equal(t, [2]int64{h.limitOf(h.moves.out), h.limitOf(h.moves.in)}, [2]int64{50, 0})
+		h.SetMoveRates(0, 0)
+		equal(t, [2]int64{h.limitOf(h.moves.out), h.limitOf(h.moves.in)}, [2]int64{100, 100})
 	})
 }
 
@@ -30,7 +25,7 @@ func TestOnlyAnUnsetMoveRateAdapts(t *testing.T) {
 			h := &Host{moves: newMoveThrottles(configured), scheduler: schedulerOf(nil), ctx: t.Context()}
 			h.SetMoveRates(throttle, throttle)
 			go h.runScheduler()
-			transfer := func(through *pace.Limiter, observe func(time.Duration), latency, d time.Duration) int64 {
+			transfer := func(through *rate.Limiter, observe func(time.Duration), latency, d time.Duration) int64 {
 				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Millisecond) {
 					observe(latency)
 					if err := h.awaitCharge(t.Context(), through, fetchBytes); err != nil {
@@ -39,7 +34,7 @@ func TestOnlyAnUnsetMoveRateAdapts(t *testing.T) {
 				}
 				return h.limitOf(through)
 			}
-			for through, observe := range map[*pace.Limiter]func(time.Duration){h.moves.out: (&Group{host: h}).ObserveCommit, h.moves.in: h.scheduler.Appends.Observe} {
+			for through, observe := range map[*rate.Limiter]func(time.Duration){h.moves.out: (&Group{host: h}).ObserveCommit, h.moves.in: h.scheduler.Appends.Observe} {
 				time.Sleep(time.Minute)
 				idle := h.limitOf(through)
 				holding := transfer(through, observe, time.Millisecond, 10*time.Second)
@@ -65,7 +60,7 @@ func TestMovesKeepTheirMinimumRateBesideOtherWork(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() { equal(t, h.scheduler.Bulk(t.Context(), nil, MinAdaptiveMoveRate), nil) })
 		synctest.Wait()
-		for _, through := range []*pace.Limiter{h.moves.out, h.moves.in} {
+		for _, through := range []*rate.Limiter{h.moves.out, h.moves.in} {
 			wg.Go(func() {
 				equal(t, h.awaitCharge(t.Context(), through, MinAdaptiveMoveRate), nil)
 				equal(t, time.Since(began).Round(time.Second/10), time.Second)

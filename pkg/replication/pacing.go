@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/iosched"
@@ -48,19 +49,19 @@ func (g *Group) observeAppend(logs []*raft.Log, began time.Time) {
 	}
 }
 
-func newMoveThrottles(rate int64) moveThrottles {
-	return moveThrottles{out: &pace.Limiter{Rate: rate}, in: &pace.Limiter{Rate: rate}}
+func newMoveThrottles(configured int64) moveThrottles {
+	return moveThrottles{out: pace.NewLimiter(configured), in: pace.NewLimiter(configured), configured: configured}
 }
 
 // awaitCharge paces the charged bytes of a transfer. With none, it does not queue behind other transfers.
-func (h *Host) awaitCharge(ctx context.Context, throttle *pace.Limiter, charged int64) error {
+func (h *Host) awaitCharge(ctx context.Context, throttle *rate.Limiter, charged int64) error {
 	switch {
 	case charged == 0:
 		return context.Cause(ctx)
-	case throttle == h.throttle && throttle.Limit() > 0:
+	case throttle == h.throttle && pace.Rate(throttle) > 0:
 		return h.scheduler.Follow(ctx, throttle, charged)
-	case throttle.IsSet(): // by the operator, or for a follower that would otherwise never catch up
-		return throttle.Wait(ctx, charged)
+	case pace.Rate(throttle) != 0: // by the operator, or for a follower that would otherwise never catch up
+		return pace.Wait(ctx, throttle, charged)
 	case throttle == h.moves.in:
 		return h.scheduler.Move(ctx, iosched.Receive, charged)
 	}
@@ -71,15 +72,15 @@ func (h *Host) awaitCharge(ctx context.Context, throttle *pace.Limiter, charged 
 // What the scheduler allows on top may go to compaction and uploads.
 func (h *Host) catchUpRate() int64 {
 	if bulk := h.scheduler.BulkRate(); bulk > 0 {
-		return min(bulk, h.throttle.Rate)
+		return min(bulk, pace.Rate(h.throttle))
 	}
-	return h.throttle.Rate
+	return pace.Rate(h.throttle)
 }
 
 // limitOf returns the bytes per second that can pass a throttle now; 0 is no limit.
-func (h *Host) limitOf(throttle *pace.Limiter) int64 {
-	if throttle.IsSet() {
-		return throttle.Limit()
+func (h *Host) limitOf(throttle *rate.Limiter) int64 {
+	if pace.Rate(throttle) != 0 {
+		return max(pace.Rate(throttle), 0)
 	}
 	return h.scheduler.BulkRate()
 }

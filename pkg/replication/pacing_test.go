@@ -13,7 +13,7 @@ import (
 func TestSchedulerYieldsToAFollowerThatDoesNotGain(t *testing.T) {
 	const mib = 1 << 20
 	synctest.Test(t, func(t *testing.T) {
-		h := &Host{throttle: &pace.Limiter{Rate: 1000 * mib}, scheduler: schedulerOf(nil), ctx: t.Context()}
+		h := &Host{throttle: pace.NewLimiter(1000 * mib), scheduler: schedulerOf(nil), ctx: t.Context()}
 		h.scheduler.Commits.Observe(time.Millisecond)
 		go h.runScheduler()
 		time.Sleep(time.Second)
@@ -26,7 +26,7 @@ func TestSchedulerYieldsToAFollowerThatDoesNotGain(t *testing.T) {
 		s.ease(2000*mib, 10*time.Second, 150*mib)
 		s.keepUp(150*mib, time.Second)
 		producersThrottled := s.g.pace.Load() != nil
-		expect.That(producersThrottled, s.throttle.Rate).Is(t, false, 300*mib)
+		expect.That(producersThrottled, pace.Rate(s.throttle)).Is(t, false, 300*mib)
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
@@ -215,7 +217,7 @@ func (h *Host) handleStage(from int32, msg []byte) ([]byte, error) {
 const progressEvery = 10 * time.Second
 
 // throttleIn is what the segments of a replica here have to pass; nil: nothing.
-func (h *Host) throttleIn(g *Group) *pace.Limiter {
+func (h *Host) throttleIn(g *Group) *rate.Limiter {
 	if g.isNew() {
 		return h.moves.in
 	}
@@ -225,7 +227,7 @@ func (h *Host) throttleIn(g *Group) *pace.Limiter {
 // fetchFrom returns how files are read from the leader. The parts of one read are under
 // way together: with one at a time a follower would get less than is written to a busy
 // partition meanwhile, and never catch up.
-func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, throttle *pace.Limiter) Fetch {
+func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, throttle *rate.Limiter) Fetch {
 	part := func(file int64, p []byte, off int64) error {
 		msg := binary.BigEndian.AppendUint64(nil, token)
 		msg = binary.BigEndian.AppendUint64(msg, uint64(file))
@@ -234,7 +236,7 @@ func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *r
 		return h.fetchPart(ctx, node, msg, p, throttle)
 	}
 	return func(file int64, p []byte, off int64) (int, error) {
-		if off == 0 && throttle != nil && !throttle.IsSet() {
+		if off == 0 && throttle != nil && pace.Rate(throttle) == 0 {
 			if err := h.scheduler.Bulk(ctx, nil, newFileCost); err != nil {
 				return 0, err
 			}
@@ -261,7 +263,7 @@ func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *r
 
 // fetchPart fills p with the response to a fetch request. If there is a throttle, it then waits for the
 // bytes that the leader has charged, or for all of them while the leader may be too old to say.
-func (h *Host) fetchPart(ctx context.Context, node int32, request, p []byte, throttle *pace.Limiter) error {
+func (h *Host) fetchPart(ctx context.Context, node int32, request, p []byte, throttle *rate.Limiter) error {
 	kind, size := kindFetch, len(p)
 	if throttle != nil && h.net.Level() >= featurelevel.Merges {
 		kind, size = kindMoveFetch, len(p)+chargeLen

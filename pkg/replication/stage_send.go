@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
@@ -96,7 +97,7 @@ type stageSender struct {
 	peer   uint64
 	node   int32
 
-	throttle *pace.Limiter // of the node, or faster
+	throttle *rate.Limiter // of the node, or faster
 	sent     int64         // bytes, in all rounds
 	fetched  time.Time     // of the last fetch by the follower
 	pursuit
@@ -119,8 +120,8 @@ func (s *stageSender) rounds(ctx context.Context) ([]byte, error) {
 				if s.mayEase() {
 					s.ease(s.sent-sent, took, float64(s.g.host.cfg.CatchUpPinBytes)/took.Seconds())
 				}
-				if rate := s.throttle.Rate; rate > 0 && rate < maxStageRate {
-					s.throttle = &pace.Limiter{Rate: 2 * rate} // it would end so again
+				if rate := pace.Rate(s.throttle); rate > 0 && rate < maxStageRate {
+					s.throttle = pace.NewLimiter(2 * rate) // it would end so again
 				}
 			}
 			continue
@@ -178,7 +179,7 @@ func (s *stageSender) keepUp(grown int64, in time.Duration) {
 	}
 	want := int64(2 * float64(grown) / in.Seconds())
 	if want*int64(max(1, s.g.host.places.busy())) > rate {
-		s.throttle = &pace.Limiter{Rate: want}
+		s.throttle = pace.NewLimiter(want)
 	} else {
 		s.throttle = s.g.host.throttle
 	}
@@ -218,7 +219,7 @@ func (s *stageSender) round(ctx context.Context, manifest []byte, end position) 
 // round is one manifest on its way to a follower. Its pins last as long.
 type round struct {
 	sender   *stageSender
-	throttle *pace.Limiter
+	throttle *rate.Limiter
 	ctx      context.Context // ends with the round; fetches wait on it
 	cancel   context.CancelCauseFunc
 	idle     *time.Timer

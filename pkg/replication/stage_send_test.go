@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // scripted is a Stager with one file, whose Stage the test supplies.
@@ -79,7 +81,7 @@ func TestSegmentTransfer(t *testing.T) {
 		var rates []int64
 		equal(t, tuple(send(func(_ context.Context, fetch Fetch) error {
 			r, _ := host.sources.get(host.sources.next)
-			rates = append(rates, r.throttle.Rate>>20)
+			rates = append(rates, pace.Rate(r.throttle)>>20)
 			if rounds > 1 {
 				m.held.Store(host.cfg.CatchUpPinBytes)
 				equal(t, errOf(fetch(0, make([]byte, 1), 0)), nil)

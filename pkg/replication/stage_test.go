@@ -343,7 +343,7 @@ func TestFullWhileInstalling(t *testing.T) {
 // TestIdleFollowerIsGivenUp: a round whose follower fetches nothing ends.
 func TestIdleFollowerIsGivenUp(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
-	r := &round{ctx: ctx, cancel: cancel, throttle: &pace.Limiter{Rate: -1}, idle: time.AfterFunc(0, func() { cancel(errIdle) })}
+	r := &round{ctx: ctx, cancel: cancel, throttle: pace.NewLimiter(-1), idle: time.AfterFunc(0, func() { cancel(errIdle) })}
 	<-ctx.Done()
 	r.sender = &stageSender{g: &Group{host: &Host{}}}
 	if _, err := r.read(0, 0, 1, 1); !errors.Is(err, errIdle) {

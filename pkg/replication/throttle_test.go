@@ -13,25 +13,25 @@ import (
 // TestKeepUp: a staging that its share of the rate would never end is given
 // twice what is written.
 func TestKeepUp(t *testing.T) {
-	h := &Host{throttle: &pace.Limiter{Rate: 100 << 20}, places: stagePlaces{max: 2}}
+	h := &Host{throttle: pace.NewLimiter(100 << 20), places: stagePlaces{max: 2}}
 	s := &stageSender{g: &Group{host: h}, throttle: h.throttle}
 	if err := h.places.take(t.Context(), stagePlace{1, 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.keepUp(40<<20, time.Second)
 	if s.throttle != h.throttle {
-		t.Errorf("a slow writer's staging is sent at %d bytes per second", s.throttle.Rate)
+		t.Errorf("a slow writer's staging is sent at %d bytes per second", pace.Rate(s.throttle))
 	}
 	if err := h.places.take(t.Context(), stagePlace{2, 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.keepUp(40<<20, time.Second) // the share is half now
-	if s.throttle.Rate != 80<<20 {
-		t.Errorf("with 40 MiB/s written it is sent at %d bytes per second", s.throttle.Rate)
+	if pace.Rate(s.throttle) != 80<<20 {
+		t.Errorf("with 40 MiB/s written it is sent at %d bytes per second", pace.Rate(s.throttle))
 	}
 	s.keepUp(1<<20, time.Second)
 	if s.throttle != h.throttle {
-		t.Errorf("a writer that has slowed down is still sent at %d bytes per second", s.throttle.Rate)
+		t.Errorf("a writer that has slowed down is still sent at %d bytes per second", pace.Rate(s.throttle))
 	}
 }
 
@@ -53,7 +53,7 @@ func TestEase(t *testing.T) {
 			"gets much less":                 {100 * mib, 10 * time.Second, 50 * mib, 0},
 			"would take long":                {1000 * mib, 100 * time.Second, 35 * mib, 0},
 		} {
-			g := &Group{log: slog.New(slog.DiscardHandler), host: &Host{throttle: &pace.Limiter{Rate: 200 * mib}}}
+			g := &Group{log: slog.New(slog.DiscardHandler), host: &Host{throttle: pace.NewLimiter(200 * mib)}}
 			s := &stageSender{g: g, throttle: g.host.throttle}
 			s.ease(round.sent, round.took, round.written)
 			want := time.Duration(0)
@@ -131,7 +131,7 @@ func TestWaitForAStagePlace(t *testing.T) {
 
 func TestThrottlingOfProducersIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &Group{log: testLogger(), host: &Host{throttle: &pace.Limiter{Rate: -1}}}
+		g := &Group{log: testLogger(), host: &Host{throttle: pace.NewLimiter(-1)}}
 		s := &stageSender{g: g, throttle: g.host.throttle}
 		for range easeRounds + 1 {
 			equal(t, g.Pace(500), "0s")
@@ -150,6 +150,6 @@ func TestThrottlingOfProducersIsBounded(t *testing.T) {
 		s.uneased()
 		equal(t, g.Pace(1<<20), "0s")
 		s.keepUp(1, time.Second)
-		equal(t, s.throttle.Rate, -1)
+		equal(t, pace.Rate(s.throttle), -1)
 	})
 }

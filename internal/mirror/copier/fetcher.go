@@ -83,7 +83,7 @@ func (f *fetcher) serve(ctx context.Context) error {
 func (f *fetcher) fetchBytes() int32 {
 	c := f.router.copier
 	share := c.opts.Memory / (2 * pipelineDepth) // each response is copied into raft entries
-	if rate := f.router.rate.Limit(); rate > 0 {
+	if rate := pace.Rate(f.router.rate); rate > 0 {
 		share = min(share, rate)
 	}
 	return int32(min(max(share/c.fetchers.Load(), minFetchBytes), maxFetchBytes))
@@ -153,7 +153,7 @@ func (c *connection) round(ctx context.Context, held *slot) error {
 	if err != nil {
 		return err
 	}
-	wait := c.router.rate.Reserve(int64(bytes))
+	wait := pace.Reserve(c.router.rate, int64(bytes))
 	if bytes < smallResponse {
 		wait = max(wait, linger+lingerPerFeed*time.Duration(len(ready)))
 	}

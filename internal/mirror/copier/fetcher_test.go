@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
@@ -39,7 +40,7 @@ func TestFetchersShareMemoryAndRate(t *testing.T) {
 				resp.ErrorCode = kerr.UnknownServerError.Code
 			}
 		})
-		c.router.copier.opts.Memory, c.router.rate.Rate = 12<<20, rate
+		c.router.copier.opts.Memory, c.router.rate = 12<<20, pace.NewLimiter(rate)
 		c.router.copier.fetchers.Add(1)
 		if _, err := c.fetchAll(t.Context(), []*feed{feedOf("a", 0)}, nil); asked.Load() != want || !errors.Is(err, kerr.UnknownServerError) {
 			t.Errorf("rate %d: asked for %d bytes, want %d: %v", rate, asked.Load(), want, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -38,7 +39,7 @@ func (c *connection) probeStuck(ctx context.Context, feeds []*feed, idle bool, h
 		return err
 	}
 	c.readFollowers(ctx, []reply{{f, &got[0]}}, 1)
-	c.router.rate.Reserve(int64(len(got[0].RecordBatches)))
+	pace.Reserve(c.router.rate, int64(len(got[0].RecordBatches)))
 	f.receive(&got[0], sent, held)
 	if after, _ := f.wants(0); after != offset || f.stage != stage || offset >= f.sourceEnd || f.retired.Load() {
 		return nil

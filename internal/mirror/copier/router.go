@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -36,7 +37,7 @@ type router struct {
 	copied *atomic.Int64
 	stop   context.CancelFunc
 	log    *slog.Logger
-	rate   pace.Limiter
+	rate   *rate.Limiter
 	stale  atomic.Bool // the metadata should be read again
 
 	// These belong to run.
@@ -61,7 +62,7 @@ func (r *router) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer r.disconnect()
-	r.fetchers, r.rate.Rate = map[string]*fetcher{}, r.mirror.Rate
+	r.fetchers, r.rate = map[string]*fetcher{}, pace.NewLimiter(r.mirror.Rate)
 	for ok := true; ok; ok = pace.Sleep(ctx, scanInterval) == nil {
 		var wanted []*progress
 		if w := r.copier.workOf(r.name); w != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -39,7 +40,7 @@ const (
 type repairer struct {
 	in   *Service
 	log  *slog.Logger
-	pace pace.Limiter
+	pace *rate.Limiter
 	kick chan struct{} // something is to be mended
 	news chan struct{} // and the peers are to be told
 
@@ -76,7 +77,7 @@ type corruptReplicas struct {
 
 func (in *Service) newRepairer() (*repairer, error) {
 	m := &repairer{
-		in: in, log: in.Logger, pace: pace.Limiter{Rate: in.CatchUpRate}, kick: make(chan struct{}, 1), news: make(chan struct{}, 1),
+		in: in, log: in.Logger, pace: pace.NewLimiter(in.CatchUpRate), kick: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		damaged: make(map[corruptSegment]*corruption), placeholders: make(map[corruptSegment]bool), others: make(map[int32]corruptReplicas),
 		mended: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_segments_mended_total", Help: "Corrupt segments of this node that were repaired from another replica."}),

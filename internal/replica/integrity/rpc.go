@@ -242,7 +242,7 @@ func (in *Service) fetchSegment(ctx context.Context, node int32, r segmentReques
 		for done < len(p) {
 			q := r
 			q.Segment, q.Pos, q.Bytes = base, off+int64(done), min(len(p)-done, segmentPart)
-			if err := in.Scheduler.Bulk(ctx, &in.repairer.pace, int64(q.Bytes)); err != nil {
+			if err := in.Scheduler.Bulk(ctx, in.repairer.pace, int64(q.Bytes)); err != nil {
 				return done, err
 			}
 			msg, err := json.Marshal(q)

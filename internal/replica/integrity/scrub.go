@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
@@ -29,7 +30,7 @@ const (
 type scrubber struct {
 	in   *Service
 	log  *slog.Logger
-	pace pace.Limiter
+	pace *rate.Limiter
 	owed int64 // bytes that were read and not waited for yet
 
 	read prometheus.Counter
@@ -38,7 +39,7 @@ type scrubber struct {
 
 func (in *Service) newScrubber() (*scrubber, error) {
 	s := &scrubber{
-		in: in, log: in.Logger, pace: pace.Limiter{Rate: in.ScrubRate},
+		in: in, log: in.Logger, pace: pace.NewLimiter(in.ScrubRate),
 		read: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_scrubbed_bytes_total", Help: "Bytes of segments that were read and compared with their checksums in the background."}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
@@ -53,7 +54,7 @@ func (in *Service) newScrubber() (*scrubber, error) {
 // run goes through all open replicas, rests, and begins again, until ctx ends. Their order
 // is any: a node that is often started again gets to each of them as well.
 func (s *scrubber) run(ctx context.Context) {
-	if s.pace.Rate <= 0 {
+	if pace.Rate(s.pace) <= 0 {
 		return
 	}
 	for pace.Sleep(ctx, s.in.ScrubPause) == nil {
@@ -113,7 +114,7 @@ func (s *scrubber) wait(ctx context.Context, bytes int64) error {
 	}
 	owed := s.owed
 	s.owed = 0
-	return s.in.Scheduler.Bulk(ctx, &s.pace, owed)
+	return s.in.Scheduler.Bulk(ctx, s.pace, owed)
 }
 
 // found reports damage that was not known, and has it mended.

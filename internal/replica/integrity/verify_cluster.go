@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
@@ -36,7 +38,7 @@ func (in *Service) Verify(ctx context.Context, options []byte, emit func(event a
 	if !in.verifying.TryLock() {
 		return errVerifying
 	}
-	v := &clusterVerifier{in: in, opts: opts, pace: pace.Limiter{Rate: opts.Rate}, emit: emit, told: time.Now()}
+	v := &clusterVerifier{in: in, opts: opts, pace: pace.NewLimiter(opts.Rate), emit: emit, told: time.Now()}
 	v.objects = in.Tiering.NewVerifier(tiering.VerifyOptions{SkipData: opts.SkipObjectData, State: in.leaderTiers, Progress: v.countObjects})
 	if opts.Repair {
 		v.objects.Repair = in.repairObject
@@ -54,7 +56,7 @@ func (in *Service) Verify(ctx context.Context, options []byte, emit func(event a
 type clusterVerifier struct {
 	in   *Service
 	opts VerifyOptions
-	pace pace.Limiter
+	pace *rate.Limiter
 	emit func(event any) error
 	so   VerifyProgress
 	told time.Time

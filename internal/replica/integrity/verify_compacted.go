@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
@@ -106,7 +107,7 @@ func (c *comparison) proveBelow(ctx context.Context, r *verified, segments []seg
 				return err
 			}
 		}
-		if err := errors.Join(c.v.progress(), c.v.pace.Wait(ctx, info.Bytes)); err != nil {
+		if err := errors.Join(c.v.progress(), pace.Wait(ctx, c.v.pace, info.Bytes)); err != nil {
 			return err
 		}
 	}

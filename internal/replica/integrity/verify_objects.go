@@ -70,7 +70,7 @@ func (v *clusterVerifier) countObjects(ctx context.Context, objects, bytes int64
 	if err != nil || bytes == 0 {
 		return err
 	}
-	return v.pace.Wait(ctx, bytes)
+	return pace.Wait(ctx, v.pace, bytes)
 }
 
 // leaderTiers implements tiering.VerifyOptions.State.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -75,7 +76,7 @@ func (c *comparison) run(ctx context.Context) error {
 			cursors[d.replica.ID] = d.digest.Cursor
 		}
 		from = next
-		if err := errors.Join(c.v.progress(), c.v.pace.Wait(ctx, largest(all))); err != nil {
+		if err := errors.Join(c.v.progress(), pace.Wait(ctx, c.v.pace, largest(all))); err != nil {
 			return err
 		}
 	}

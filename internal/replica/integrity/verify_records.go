@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -61,7 +62,7 @@ func (c *comparison) decodeUpTo(ctx context.Context, to int64) error {
 		if err := c.reportUnreadable(r, reply.Digest); err != nil {
 			return err
 		}
-		if err := c.v.pace.Wait(ctx, reply.Digest.Bytes); err != nil {
+		if err := pace.Wait(ctx, c.v.pace, reply.Digest.Bytes); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -120,20 +122,20 @@ func (s *Scheduler) Upkeep(bytes int64) {
 }
 
 // Bulk paces work without a deadline, such as scrubbing and repair. limit is the work's own setting, or nil.
-// If its Rate is negative, the operator has asked for no limit, and the work does not wait.
-func (s *Scheduler) Bulk(ctx context.Context, limit *pace.Limiter, bytes int64) error {
+// If its rate is negative, the operator has asked for no limit, and the work does not wait.
+func (s *Scheduler) Bulk(ctx context.Context, limit *rate.Limiter, bytes int64) error {
 	return s.wait(ctx, limit, bytes, false)
 }
 
 // Follow is Bulk for work that grows with the load, such as compaction and uploads. To keep up, it may
 // also pass as many bytes as the log writes.
-func (s *Scheduler) Follow(ctx context.Context, limit *pace.Limiter, bytes int64) error {
+func (s *Scheduler) Follow(ctx context.Context, limit *rate.Limiter, bytes int64) error {
 	return s.wait(ctx, limit, bytes, true)
 }
 
-func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, follows bool) error {
+func (s *Scheduler) wait(ctx context.Context, limit *rate.Limiter, bytes int64, follows bool) error {
 	turn := time.Now()
-	if lifted := limit != nil && limit.Rate < 0; s != nil && !lifted {
+	if lifted := pace.Rate(limit) < 0; s != nil && !lifted {
 		s.mu.Lock()
 		var exempt int64
 		if follows {
@@ -144,7 +146,7 @@ func (s *Scheduler) wait(ctx context.Context, limit *pace.Limiter, bytes int64, 
 		s.mu.Unlock()
 	}
 	if limit != nil {
-		if err := limit.Wait(ctx, bytes); err != nil {
+		if err := pace.Wait(ctx, limit, bytes); err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,7 @@ func TestRates(t *testing.T) {
 	bulk := func(ctx context.Context, s *Scheduler) error { return s.Bulk(ctx, nil, mib) }
 	follow := func(ctx context.Context, s *Scheduler) error { return s.Follow(ctx, nil, mib) }
 	capped := func() work {
-		limit := &pace.Limiter{Rate: 40 * mib}
+		limit := pace.NewLimiter(40 * mib)
 		return func(ctx context.Context, s *Scheduler) error { return s.Bulk(ctx, limit, mib) }
 	}
 	for name, c := range map[string]struct {
