@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // Limits of the options.
@@ -65,7 +66,7 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 			c.releaseCompaction(ctx, &m)
 		}
 		if err == nil && c.overdue {
-			opts.Note(fmt.Sprintf("backup %s is complete, but began more than %.0f hours ago; a new one begins", m.ID, maxPlanAge.Hours()))
+			opts.Note(fmt.Sprintf("backup %s is complete, but began more than %s ago; a new one begins", m.ID, units.Span(maxPlanAge)))
 			opts.New, opts.done = true, new(counters)
 			return Create(ctx, place, client, opts)
 		}

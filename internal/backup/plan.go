@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // maxPlanAge is how long a plan counts as current. A daily run must not finish yesterday's backup in
@@ -134,7 +135,7 @@ func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string, par
 	case !slices.Equal(m.Selection, c.opts.Topics) || m.NoGroups != c.opts.NoGroups:
 		return "is of other topics", nil
 	case !mustFinish && c.isOld(m):
-		return fmt.Sprintf("began more than %.0f hours ago", maxPlanAge.Hours()), nil
+		return fmt.Sprintf("began more than %s ago", units.Span(maxPlanAge)), nil
 	case m.Atomicity == nil:
 		if may, err := c.src.mayHaveTransactions(ctx); may || err != nil {
 			return "is of a release that does not know transactions", err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const (
@@ -117,7 +118,7 @@ func (p *pruner) begin(ctx context.Context) (err error) {
 		if err := p.takeLock(ctx); err != nil {
 			p.opts.Note(fmt.Sprintf("pruning without a lock until one can be written, so start no backup meanwhile: %v", err))
 		} else if now, ok := modTime(p.place, locksPrefix); ok && p.opts.Now.Sub(now) > maxClockLead {
-			p.opts.Note(fmt.Sprintf("this machine's clock is %v ahead of the file system's, which decides the age of backups instead", p.opts.Now.Sub(now).Round(time.Minute)))
+			p.opts.Note(fmt.Sprintf("this machine's clock is %v ahead of the file system's, which decides the age of backups instead", units.Span(p.opts.Now.Sub(now))))
 			p.opts.Now = now
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // Verdict is how a group is doing.
@@ -123,32 +123,18 @@ func (t Topic) reason() string {
 	}
 	where := fmt.Sprintf("%s/%d", t.Name, *t.Partition)
 	if t.Blocked {
-		return fmt.Sprintf("records have waited for %s behind an open transaction in %s", Duration(t.Seconds), where)
+		return fmt.Sprintf("records have waited for %s behind an open transaction in %s", units.SpanSeconds(t.Seconds), where)
 	} else if t.Member != "" {
 		where += ", which " + t.Member + " reads"
 	}
 	switch t.Verdict {
 	case Stalled:
-		return fmt.Sprintf("records have waited for %s without progress in %s", Duration(t.Seconds), where)
+		return fmt.Sprintf("records have waited for %s without progress in %s", units.SpanSeconds(t.Seconds), where)
 	case FallingBehind:
 		return "records have arrived faster than it reads them, most of all in " + where
 	case CatchingUp:
-		return fmt.Sprintf("it needs about %s at this rate, and is furthest behind in %s", Duration(t.Seconds), where)
+		return fmt.Sprintf("it needs about %s at this rate, and is furthest behind in %s", units.SpanSeconds(t.Seconds), where)
 	default:
-		return fmt.Sprintf("it reads as fast as records arrive, but stays %s behind in %s", Duration(t.LagSeconds), where)
-	}
-}
-
-// Duration rounds seconds to one unit.
-func Duration(seconds float64) string {
-	switch d := time.Duration(min(seconds, 1e9)) * time.Second; {
-	case d < 90*time.Second:
-		return fmt.Sprintf("%.0f s", seconds)
-	case d < 90*time.Minute:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%.0f h", d.Hours())
-	default:
-		return fmt.Sprintf("%.0f days", d.Hours()/24)
+		return fmt.Sprintf("it reads as fast as records arrive, but stays %s behind in %s", units.SpanSeconds(t.LagSeconds), where)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // consumer is a model of one member that reads two partitions. Rates are records a second in each.
@@ -83,8 +84,8 @@ func TestReasons(t *testing.T) {
 		})
 		return found
 	}
-	expect.That(at(consumer{0, 100, 500, 5, 100}, 400).Reason).Is(t, "records have waited for 5 min without progress in t/1, which m reads")
-	expect.That(at(consumer{180_000, 100, 300, 5, 0}, 300).Reason).Is(t, "it needs about 10 min at this rate, and is furthest behind in t/0, which m reads")
+	expect.That(at(consumer{0, 100, 500, 5, 100}, 400).Reason).Is(t, "records have waited for 5m without progress in t/1, which m reads")
+	expect.That(at(consumer{180_000, 100, 300, 5, 0}, 300).Reason).Is(t, "it needs about 10m at this rate, and is furthest behind in t/0, which m reads")
 }
 
 func TestWhatIsNoStall(t *testing.T) {
@@ -163,30 +164,30 @@ func TestSituations(t *testing.T) {
 	}
 	type topics = map[string][]Observation
 	for want, at := range map[string]func(s int64) topics{
-		"keeping up, 0 s: it reads records soon after they are written; no member reads old any more. ": func(s int64) topics {
+		"keeping up, 0s: it reads records soon after they are written; no member reads old any more. ": func(s int64) topics {
 			return topics{"new": {reading(s, s)}, "old": with(reading(0, s+1), func(o *Observation) { o.Subscribed = false })}
 		},
-		"unknown, 0 s: it has committed no offsets. ": func(s int64) topics {
+		"unknown, 0s: it has committed no offsets. ": func(s int64) topics {
 			return topics{"t": with(reading(0, s), func(o *Observation) { o.Uncommitted = true })}
 		},
-		"keeping up, 0 s: it reads records soon after they are written. ": func(s int64) topics {
+		"keeping up, 0s: it reads records soon after they are written. ": func(s int64) topics {
 			return topics{"busy": {reading(s, s)}, "empty": with(reading(0, 0), func(o *Observation) { o.Uncommitted = true })}
 		},
-		"keeping up, 5 s: it reads records soon after they are written. ": func(s int64) topics { // a backfill has old timestamps
+		"keeping up, 5s: it reads records soon after they are written. ": func(s int64) topics { // a backfill has old timestamps
 			return topics{"t": with(reading(max(s-3, 0), s), func(o *Observation) { o.Age, o.Expiring = 150*time.Hour, true })}
 		},
-		"stalled, 5 min: records have waited for 5 min behind an open transaction in t/0. ": func(s int64) topics {
+		"stalled, 5m: records have waited for 5m behind an open transaction in t/0. ": func(s int64) topics {
 			return topics{"t": with(reading(0, s+1), func(o *Observation) { o.Blocked = true })}
 		},
-		"keeping up, 0 s: it reads records soon after they are written. records of t were deleted before the group had committed them": func(int64) topics {
+		"keeping up, 0s: it reads records soon after they are written. records of t were deleted before the group had committed them": func(int64) topics {
 			return topics{"t": with(reading(9, 9), func(o *Observation) { o.Deleted = true })}
 		},
-		"unknown, 20 s: its next commit is overdue. ": func(s int64) topics { return topics{"t": {reading(min(s, 275), s)}} },
-		"catching up, 5 min: it needs about 30 min at this rate, and is furthest behind in t/1. ": func(s int64) topics { // one partition after the other
+		"unknown, 20s: its next commit is overdue. ": func(s int64) topics { return topics{"t": {reading(min(s, 275), s)}} },
+		"catching up, 5m: it needs about 30m at this rate, and is furthest behind in t/1. ": func(s int64) topics { // one partition after the other
 			return topics{"t": append(with(reading(0, 1100), func(o *Observation) { o.Partition = 1 }), reading(s, 1000))}
 		},
 	} {
 		s := script(300, at)
-		expect.That(fmt.Sprintf("%s, %s: %s. %s", s.Verdict, Duration(s.LagSeconds), s.Reason, s.Warning)).Is(t, want)
+		expect.That(fmt.Sprintf("%s, %s: %s. %s", s.Verdict, units.SpanSeconds(s.LagSeconds), s.Reason, s.Warning)).Is(t, want)
 	}
 }

@@ -162,27 +162,6 @@ func durationUnit(name string) (int64, error) {
 	return 0, errDuration
 }
 
-// FormatDuration writes a duration exactly, without parts that are zero: 7d, 1h30m, 500ms.
-func FormatDuration(d time.Duration) string {
-	if d < time.Minute {
-		return d.String()
-	}
-	var text string
-	for _, unit := range []struct {
-		length time.Duration
-		name   string
-	}{{Day, "d"}, {time.Hour, "h"}, {time.Minute, "m"}} {
-		if d >= unit.length {
-			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
-			d %= unit.length
-		}
-	}
-	if d > 0 {
-		text += d.String()
-	}
-	return text
-}
-
 // ParseBool also takes YAML 1.1's yes, no, on and off.
 func ParseBool(text string) (bool, error) {
 	switch strings.ToLower(strings.TrimSpace(text)) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // How long a loop of the node may take for one turn. They turn once a second.
@@ -47,7 +49,7 @@ func (t *Watchdog) late(now time.Time) error {
 	for _, loop := range slices.Sorted(maps.Keys(t.loops)) {
 		l := t.loops[loop]
 		if d := now.Sub(l.last); d > l.timeout {
-			errs = append(errs, fmt.Errorf("the loop %q has made no progress for %v", loop, d.Round(time.Second)))
+			errs = append(errs, fmt.Errorf("the loop %q has made no progress for %v", loop, units.Span(d)))
 		}
 	}
 	return errors.Join(errs...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // ErrExceeded refuses a client that would have to wait too long.
@@ -18,7 +19,7 @@ var ErrExceeded = errors.New("quota exceeded")
 func (a Account) Wait(ctx context.Context, limit time.Duration) error {
 	for debt := a.Charge(0); debt > 0; debt = a.Charge(0) {
 		if limit -= debt; limit < 0 {
-			return fmt.Errorf("%w: %s allows the next request in %v", ErrExceeded, a.key.quota, debt.Round(time.Second))
+			return fmt.Errorf("%w: %s allows the next request in %v", ErrExceeded, a.key.quota, units.Span(debt))
 		}
 		if err := pace.Sleep(ctx, debt); err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // healthShown is how many findings fit a screen.
@@ -113,7 +114,7 @@ func healthScreen(w io.Writer, r *health.Report, clock bool) {
 		if f.Since != nil && !clock {
 			fmt.Fprintf(w, " (since %s)", f.Since.UTC().Format(time.RFC3339))
 		} else if f.Since != nil {
-			fmt.Fprintf(w, " (for %s)", health.Span(r.Time.Sub(*f.Since)))
+			fmt.Fprintf(w, " (for %s)", units.Span(r.Time.Sub(*f.Since)))
 		}
 		fmt.Fprintf(w, "\n%-8s  do: %s\n", "", textio.Printable(f.Do))
 	}

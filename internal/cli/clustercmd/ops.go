@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 func NewOps() *cobra.Command {
@@ -67,7 +68,7 @@ func left(o httpapi.Operation) string {
 	if o.Progress == nil || o.Progress.EstimateSeconds <= 0 || o.State.Final() {
 		return "-"
 	}
-	return health.Span(time.Duration(o.Progress.EstimateSeconds) * time.Second)
+	return units.Span(time.Duration(o.Progress.EstimateSeconds) * time.Second)
 }
 
 func when(t *time.Time) string {

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const (
@@ -166,7 +167,7 @@ func ended(w io.Writer, o httpapi.Operation) {
 	}
 	fmt.Fprintf(w, "%s is done", health.Title(o.Op))
 	if o.Started != nil && o.Finished != nil {
-		fmt.Fprintf(w, " after %s", health.Span(o.Finished.Sub(*o.Started)))
+		fmt.Fprintf(w, " after %s", units.Span(o.Finished.Sub(*o.Started)))
 	}
 	if o.Kind == cluster.OpDecommission {
 		fmt.Fprintf(w, "; node %d can be stopped", o.Node)

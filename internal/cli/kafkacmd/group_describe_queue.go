@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // queueLines adds a share group's totals to the summary.
@@ -16,7 +17,7 @@ func (d *groupDescription) queueLines(w io.Writer) {
 		output.Cells(w, "in flight", q.InFlight)
 		output.Cells(w, "waiting to retry", q.Waiting)
 		if q.OldestAge != nil {
-			output.Cells(w, "oldest record", (time.Duration(*q.OldestAge) * time.Millisecond).Round(time.Second))
+			output.Cells(w, "oldest record", units.Span(time.Duration(*q.OldestAge)*time.Millisecond))
 		}
 		if q.Dropped == nil {
 			output.Cells(w, "dropped", "not counted below feature level 7")

@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/progress"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const verdictHelp = `At a terminal, and in JSON and YAML,
@@ -33,7 +34,7 @@ func verdictTable(w io.Writer, groups []listedGroup) {
 	for _, g := range groups {
 		var verdict, behind any = "-", "-"
 		if p := g.Progress; p != nil {
-			verdict, behind = verdictTone(p, string(p.Verdict)), progress.Duration(p.LagSeconds)
+			verdict, behind = verdictTone(p, string(p.Verdict)), units.SpanSeconds(p.LagSeconds)
 		}
 		output.Cells(w, g.Group, verdict, offsetText(g.Lag), behind, g.State, output.OrDash(g.GroupType), output.OrDash(g.ProtocolType), g.Coordinator)
 	}
@@ -49,7 +50,7 @@ func verdictLines(w io.Writer, p *progress.Summary) {
 		return
 	}
 	output.Cells(w, "verdict", verdictTone(p, string(p.Verdict)+": "+p.Reason))
-	if output.Cells(w, "behind", progress.Duration(p.LagSeconds)); p.Warning != "" {
+	if output.Cells(w, "behind", units.SpanSeconds(p.LagSeconds)); p.Warning != "" {
 		output.Cells(w, "warning", output.Bad(p.Warning))
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // topicDescription is a topic with its partitions.
@@ -238,7 +239,7 @@ func uploadLagText(t clientutil.TierSizes) string {
 	if t.LagBytes == 0 {
 		return "none"
 	}
-	return health.Size(t.LagBytes) + ", " + health.Span(time.Duration(t.LagSeconds)*time.Second)
+	return health.Size(t.LagBytes) + ", " + units.Span(time.Duration(t.LagSeconds)*time.Second)
 }
 
 func offsetText(o *int64) string {

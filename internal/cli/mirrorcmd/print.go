@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const (
@@ -44,8 +44,7 @@ func seconds(s *float64) string {
 	if s == nil {
 		return unknown
 	}
-	const century = 100 * 365 * 24 * time.Hour // a Duration overflows after three
-	return health.Span(time.Duration(min(*s, century.Seconds())) * time.Second)
+	return units.SpanSeconds(*s)
 }
 
 // descending puts unknown figures first, and then the largest.

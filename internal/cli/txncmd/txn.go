@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // New returns raftsman txn.
@@ -25,7 +26,7 @@ func age(t clientutil.Transaction) string {
 	if t.Started == nil {
 		return "-"
 	}
-	return max(time.Since(*t.Started), 0).Round(100 * time.Millisecond).String()
+	return units.Span(time.Since(*t.Started))
 }
 
 func newDescribe() *cobra.Command {

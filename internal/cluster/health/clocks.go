@@ -5,13 +5,14 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // clocks finds the nodes whose clocks are off. If no node knows that its own is, it blames none.
 func clocks(in *Input) (found []Finding) {
 	span := func(ms int64) string {
-		return Span(time.Duration(min(max(ms, -ms), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
+		return units.SpanSeconds(math.Abs(float64(ms)) / 1000)
 	}
 	var disputed int64
 	for _, id := range slices.Sorted(maps.Keys(in.Conditions)) {

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // LateErasure describes a write-ahead log that may hold records beyond --wal-max-age.
@@ -24,7 +26,7 @@ func lateErasures(in *Input) (found []Finding) {
 		}
 		f := Finding{
 			Kind: "wal-erasure-late", Severity: Degraded, Nodes: []int32{id},
-			What: fmt.Sprintf("the write-ahead log of node %d exceeds --wal-max-age by %s, and may hold deleted records: ", id, Span(time.Duration(e.Seconds)*time.Second)),
+			What: fmt.Sprintf("the write-ahead log of node %d exceeds --wal-max-age by %s, and may hold deleted records: ", id, units.Span(time.Duration(e.Seconds)*time.Second)),
 		}
 		switch {
 		case e.Waiting > 0:

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
@@ -149,15 +148,7 @@ func TestFindingsQuoteNoGRPC(t *testing.T) {
 	}
 }
 
-func TestSpanAndSize(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		-time.Second: "0s", 1400 * time.Millisecond: "1s", 89 * time.Second: "89s", 4 * time.Minute: "4m", 3 * time.Hour: "3h",
-		200 * time.Minute: "3h20m", 48 * time.Hour: "2d", 53 * time.Hour: "2d5h", 240 * time.Hour: "10d", 610 * time.Minute: "10h10m",
-	} {
-		if got := Span(d); got != want {
-			t.Errorf("%v: got %s, want %s", d, got, want)
-		}
-	}
+func TestSize(t *testing.T) {
 	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 20 << 20: "20 MiB", 5 << 40: "5.0 TiB"} {
 		if got := Size(n); got != want {
 			t.Errorf("%d: got %s, want %s", n, got, want)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // since is the earliest time at which one of the nodes went away, as far as known.
@@ -132,7 +133,7 @@ func rebuild(in *Input, n *Node) string {
 	case in.RebuildDelay < 0:
 		return start + "its replicas are not rebuilt automatically (--replica-rebuild-delay 0); if it does not come back: raftsman node decommission NODE"
 	case n.AwaySince != nil && in.Now.Sub(*n.AwaySince) < in.RebuildDelay:
-		return fmt.Sprintf(start+"its replicas are rebuilt on other nodes in about %s, or now with: raftsman node decommission NODE", Span(in.RebuildDelay-in.Now.Sub(*n.AwaySince)))
+		return fmt.Sprintf(start+"its replicas are rebuilt on other nodes in about %s, or now with: raftsman node decommission NODE", units.Span(in.RebuildDelay-in.Now.Sub(*n.AwaySince)))
 	}
 	return start + "its replicas are being rebuilt on other nodes"
 }

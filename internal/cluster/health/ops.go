@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const (
@@ -45,7 +46,7 @@ func operations(in *Input) (found []Finding) {
 			f.Kind, f.Severity, f.Since = "operation-running", Info, cmp.Or(op.Started, op.Created)
 			f.What = fmt.Sprintf("%s is %d%% done", Title(op), Percent(op))
 			if p := op.Progress; p != nil && p.EstimateSeconds > 0 {
-				f.What += ", " + Span(time.Duration(p.EstimateSeconds)*time.Second) + " left"
+				f.What += ", " + units.Span(time.Duration(p.EstimateSeconds)*time.Second) + " left"
 			}
 			if op.Reason != "" {
 				f.What += ": " + op.Reason

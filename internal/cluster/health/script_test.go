@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // now is the time in all scripts.
@@ -294,7 +295,7 @@ func (w *world) health() string {
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "%s %s: %s", f.Severity, f.Kind, f.What)
 		if f.Since != nil {
-			fmt.Fprintf(&b, " (for %s)", Span(now.Sub(*f.Since)))
+			fmt.Fprintf(&b, " (for %s)", units.Span(now.Sub(*f.Since)))
 		}
 		fmt.Fprintf(&b, "\n\tdo: %s\n", f.Do)
 		if len(f.Nodes)+len(f.Partitions)+len(f.Keys)+len(f.Ops) > 0 {

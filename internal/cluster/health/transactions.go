@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // OpenTransaction is the oldest one in the partitions that a node leads.
@@ -28,7 +30,7 @@ func transactions(in *Input) (found []Finding) {
 		name := fmt.Sprintf("%s/%d", t.Topic, t.Partition)
 		found = append(found, Finding{
 			Kind: "transaction-old", Severity: Degraded, Nodes: []int32{id}, Partitions: []string{name},
-			What: fmt.Sprintf("a transaction of producer %d has been open in %s for %d minutes, and read_committed consumers wait for it", t.Producer, in.Reader.name(name), t.Seconds/60),
+			What: fmt.Sprintf("a transaction of producer %d has been open in %s for %s, and read_committed consumers wait for it", t.Producer, in.Reader.name(name), units.SpanSeconds(float64(t.Seconds))),
 			Do:   "find its id with raftsman txn list --topic " + in.Reader.name(t.Topic) + "; if its producer is gone, abort it, which loses its records and offsets: raftsman txn abort ID",
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // examples is how many of a list a sentence names.
@@ -81,29 +80,6 @@ func named(nodes []int32) string {
 		return "node " + texts[0]
 	}
 	return "nodes " + strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
-}
-
-// Span shows a duration as people say it: 45s, 4m, 3h20m, 2d5h.
-func Span(d time.Duration) string {
-	switch d = max(d, 0); {
-	case d < 90*time.Second:
-		return fmt.Sprintf("%ds", int(d.Round(time.Second).Seconds()))
-	case d < 90*time.Minute:
-		return fmt.Sprintf("%dm", int(d.Round(time.Minute).Minutes()))
-	case d < 48*time.Hour:
-		m := int(d.Round(time.Minute).Minutes())
-		return trimZero(fmt.Sprintf("%dh%dm", m/60, m%60), "0m")
-	}
-	h := int(d.Round(time.Hour).Hours())
-	return trimZero(fmt.Sprintf("%dd%dh", h/24, h%24), "0h")
-}
-
-func trimZero(s, zero string) string {
-	rest, ok := strings.CutSuffix(s, zero)
-	if ok && strings.ContainsAny(rest[len(rest)-1:], "hd") {
-		return rest
-	}
-	return s // 3h20m ends in 0m too
 }
 
 // Size shows bytes as people say them, in binary units.

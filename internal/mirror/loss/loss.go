@@ -22,6 +22,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // briefSeconds is a delay that producers can wait out within a usual delivery timeout.
@@ -98,7 +99,7 @@ func unread(f Facts) report.Loss {
 	r, e := f.Reading, report.Lost{Kind: report.LostUnknown, Lasting: true}
 	rest := ", so its topics, groups and ACLs are not compared"
 	if r != nil {
-		rest = fmt.Sprintf("; its topics, groups and ACLs were last compared %.0f s ago", r.Age)
+		rest = fmt.Sprintf("; its topics, groups and ACLs were last compared %s ago", units.SpanSeconds(r.Age))
 	}
 	switch {
 	case f.Paused:

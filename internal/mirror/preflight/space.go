@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // assumedRate is a cautious guess, in bytes per second, at what a whole mirror copies without --rate.
@@ -109,7 +110,7 @@ func (in *inspection) checkTombstones(bytes *int64, nodes int) {
 	if bytes != nil {
 		takes := min(float64(*bytes)/rate, 1e9)
 		safe = max(2*takes, time.Hour.Seconds())
-		estimate = fmt.Sprintf("the first copy takes about %s at %s/s", health.Span(time.Duration(takes+1)*time.Second), health.Size(int64(rate)))
+		estimate = fmt.Sprintf("the first copy takes about %s at %s/s", units.Span(time.Duration(takes+1)*time.Second), health.Size(int64(rate)))
 	}
 	for _, t := range in.topics {
 		ms, err := strconv.ParseInt(t.config["delete.retention.ms"], 10, 64)

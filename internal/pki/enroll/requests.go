@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // The methods in this file answer the routes in api.go. But for Enroll, their callers have been
@@ -101,7 +102,7 @@ func issue(a *pki.Authority, request string, subject pki.Subject) (Issued, error
 
 func lifetime(seconds int64, most time.Duration) (time.Duration, error) {
 	if seconds < 1 || seconds > int64(most.Seconds()) {
-		return 0, refuse(http.StatusBadRequest, "the time to live must be from 1 second to %d days", most/(24*time.Hour))
+		return 0, refuse(http.StatusBadRequest, "the time to live must be from 1s to %s", units.FormatDuration(most))
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

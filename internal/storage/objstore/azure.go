@@ -20,6 +20,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const (
@@ -126,7 +128,7 @@ func checkAzureResponse(resp *http.Response) error {
 	}
 	if theirs, err := http.ParseTime(resp.Header.Get("Date")); err == nil && time.Since(theirs).Abs() > maxAzureSkew {
 		_ = resp.Body.Close() // it was not read
-		return fmt.Errorf("this machine's clock differs from the store's by %v: correct it", time.Since(theirs).Abs().Round(time.Minute))
+		return fmt.Errorf("this machine's clock differs from the store's by %v: correct it", units.Span(time.Since(theirs).Abs()))
 	}
 	return nil
 }
