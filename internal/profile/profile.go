@@ -16,7 +16,7 @@ import (
 	"strings"
 	"unicode"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/filekind"
@@ -111,18 +111,15 @@ func read(name string, validate func(*Profile) error) (p Profile, err error) {
 	return p, nil
 }
 
-var (
-	yamlLine     = regexp.MustCompile(`^yaml: (?:unmarshal errors:\s+)?(line \d+: )`)
-	unknownField = regexp.MustCompile(`^field ([a-z_-]+) not found in type `)
-)
+var unknownField = regexp.MustCompile(`^field ([a-z_-]+) not found in type `)
 
 // withoutValues keeps only the line and an unknown setting's name. The YAML decoder's own
 // messages quote the file, which may hold a password.
 func withoutValues(err error) string {
 	line := ""
-	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
-		line = found[1]
-		if field := unknownField.FindStringSubmatch(err.Error()[len(found[0]):]); field != nil {
+	if at, ok := errors.AsType[*yaml.LoadError](err); ok {
+		line = fmt.Sprintf("line %d: ", at.Mark.Line)
+		if field := unknownField.FindStringSubmatch(at.Message); field != nil {
 			return line + "unknown setting " + field[1]
 		}
 	}

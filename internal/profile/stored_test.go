@@ -3,7 +3,7 @@ package profile
 import (
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/raftsman/raftsman/internal/testkit/roundtrip"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlclark/regexp2"
-	ecma "github.com/dlclark/regexp2/syntax"
+	"github.com/dlclark/regexp2/v2"
+	ecma "github.com/dlclark/regexp2/v2/syntax"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
@@ -92,7 +92,7 @@ func parsePattern(text string) (*pattern, error) {
 			return p, nil
 		}
 	}
-	if _, err := ecma.Parse(text, ecma.ECMAScript); err != nil {
+	if _, err := ecma.Parse(text, ecma.ParseOptions{RegexOptions: ecma.ECMAScript}); err != nil {
 		return nil, err
 	}
 	return p, nil

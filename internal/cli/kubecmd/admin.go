@@ -11,11 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // adminFlags say how a Job logs in as admin.
@@ -49,6 +50,7 @@ func (p *pod) asAdmin(cmd *cobra.Command, flags adminFlags, timeout time.Duratio
 	var bundle []byte
 	if flags.caFile != "" {
 		bundle, err = os.ReadFile(flags.caFile)
+		bundle = textio.Lenient(bundle)
 	} else {
 		bundle, err = p.awaitCA(cmd, flags.caSource, timeout)
 	}
