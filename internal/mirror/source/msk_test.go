@@ -101,7 +101,7 @@ func mskBroker(t *testing.T, host string) string {
 func connectMSK(t *testing.T, host, settings, env string) (*kgo.Client, error) {
 	dir := t.TempDir()
 	for _, entry := range os.Environ() {
-		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "MINIO_") {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")
 		}
 	}

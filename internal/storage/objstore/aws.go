@@ -1,113 +1,147 @@
 package objstore
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/publicca"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
-// This file finds the endpoint, the region and the credentials where the AWS CLI does.
+const (
+	// issuerTimeout ends a request for credentials, such as one to STS.
+	issuerTimeout = 5*time.Second + dial.LookupAllowance
+	// renewBefore is how long before their expiry credentials are renewed.
+	renewBefore = 5 * time.Minute
+)
 
-// awsProfile is the selected profile of the shared configuration files.
-type awsProfile struct {
-	name     string
-	explicit bool // named by AWS_PROFILE
-	file     string
-	values   map[string]string // nil if the file lacks the profile
-	// unreadable is why a file that the user has asked for was skipped.
-	unreadable error
-
-	processTimeout time.Duration
+// awsConfig is what AWS's config package has found in the environment and the shared files.
+type awsConfig struct {
+	aws.Config
+	env     config.EnvConfig
+	profile config.SharedConfig
+	roots   *x509.CertPool
 }
 
-var awsSyntax = ini.LoadOptions{AllowNestedValues: true, InsensitiveKeys: true, SpaceBeforeInlineComment: true}
-
-// awsSettings returns a section's values. In an indented section the parser nests the keys that
-// follow an empty value, so nested keys count too, except those of a service.
-func awsSettings(section *ini.Section) map[string]string {
-	values := section.KeysHash()
-	for _, key := range section.Keys() {
-		for _, nested := range key.NestedValues() {
-			name, value, _ := strings.Cut(nested, "=")
-			if name = strings.ToLower(strings.TrimSpace(name)); values[name] == "" && name != "endpoint_url" && name != "region" {
-				values[name] = strings.TrimSpace(value)
-			}
-		}
+// loadAWS reads files, but not the network. region is for STS if the configuration has none.
+// A processTimeout of 0 lets a credential_process wait for a person.
+func loadAWS(region string, processTimeout time.Duration) (c awsConfig, err error) {
+	c.env, err = config.NewEnvConfig()
+	if err != nil {
+		return c, fmt.Errorf("read the AWS variables: %w", err)
 	}
-	return values
+	if err := checkAWSInputs(c.env); err != nil {
+		return c, err
+	}
+	c.roots = publicca.System().Clone() // the config package adds the CA bundle
+	client := awshttp.NewBuildableClient().WithTimeout(issuerTimeout).WithTransportOptions(func(t *http.Transport) {
+		t.DialContext = dial.WithNetwork(dial.TCP(issuerTimeout))
+		t.DisableKeepAlives = true // renewals are rare, and nothing closes it
+		t.TLSClientConfig.RootCAs = c.roots
+	})
+	options := []func(*config.LoadOptions) error{
+		config.WithHTTPClient(client),
+		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
+		config.WithDefaultRegion(cmp.Or(region, fallbackRegion)),
+		config.WithCredentialsCacheOptions(renewEarly),
+		config.WithProcessCredentialOptions(func(o *processcreds.Options) { o.Timeout = cmp.Or(processTimeout, -1) }),
+	}
+	if c.env.CustomCABundle != "" {
+		cas, _, err := pki.ReadFile(textio.ExpandHome(c.env.CustomCABundle)).CAs()
+		if err != nil {
+			return c, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+		options = append(options, func(o *config.LoadOptions) error { // each load needs its own reader
+			o.CustomCABundle = bytes.NewReader(pki.EncodeCertificates(cas...))
+			return nil
+		})
+	}
+	err = c.load(options)
+	if err == nil && c.profilePrecedesPodRole() {
+		err = c.load(append(options, config.WithSharedConfigProfile(c.profile.Profile)))
+	}
+	if err != nil {
+		return c, fmt.Errorf("read the AWS configuration: %w", err)
+	}
+	if aws.IsCredentialsProvider(c.Credentials, (*processcreds.Provider)(nil)) {
+		c.Credentials = aws.NewCredentialsCache(credentialProcess(c.profile.CredentialProcess, processTimeout), renewEarly)
+	}
+	return c, nil
 }
 
-// awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
-func awsFile(variable, name string) string {
-	home, _ := os.UserHomeDir() // without one there is no such file
-	return cmp.Or(textio.ExpandHome(os.Getenv(variable)), filepath.Join(home, ".aws", name))
+func renewEarly(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }
+
+func (c *awsConfig) load(options []func(*config.LoadOptions) error) (err error) {
+	c.Config, err = config.LoadDefaultConfig(context.Background(), options...)
+	for _, source := range c.ConfigSources {
+		if profile, ok := source.(config.SharedConfig); ok {
+			c.profile = profile
+		}
+	}
+	return err
 }
 
-func loadProfile() (p awsProfile, err error) {
-	p.name = cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
-	p.explicit, p.file = p.name != "default", awsFile("AWS_CONFIG_FILE", "config")
-	file, err := ini.LoadSources(awsSyntax, p.file)
-	if errors.Is(err, fs.ErrPermission) && (p.explicit || os.Getenv("AWS_CONFIG_FILE") != "") {
-		p.unreadable = err
-	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return p, nil
-	}
-	if err != nil { // its text may quote a secret
-		return p, fmt.Errorf("%s is not a readable AWS configuration file: correct or remove it", p.file)
-	}
-	for _, section := range file.Sections() {
-		if name, ok := strings.CutPrefix(section.Name(), "profile "); ok && strings.Trim(name, ` "'`) == p.name {
-			p.values = awsSettings(section)
-		}
-	}
-	if other := p.values; !p.explicit && file.HasSection(p.name) {
-		p.values = awsSettings(file.Section(p.name))
-		for key, value := range other {
-			p.values[key] = cmp.Or(p.values[key], value)
-		}
-	}
-	if p.values == nil {
-		return p, nil
-	}
-	for _, nested := range file.Section("services " + p.values["services"]).Key("s3").NestedValues() {
-		if key, value, _ := strings.Cut(nested, "="); strings.TrimSpace(key) == "endpoint_url" {
-			p.values["endpoint_url"] = strings.TrimSpace(value)
-		}
-	}
-	return p, nil
+// profilePrecedesPodRole reports whether the config package has passed over the profile's credentials
+// for a web identity, which Kubernetes puts into the environment unasked.
+func (c awsConfig) profilePrecedesPodRole() bool {
+	p := c.profile
+	hasOwn := p.Credentials.HasKeys() || cmp.Or(p.CredentialProcess, p.SourceProfileName, p.CredentialSource, p.SSOAccountID) != ""
+	return hasOwn && c.env.WebIdentityTokenFilePath != "" && !c.env.Credentials.HasKeys()
 }
 
-func envTrue(name string) bool { return strings.EqualFold(os.Getenv(name), "true") }
+// checkAWSInputs refuses what the config package would skip in silence, to go on with another identity.
+func checkAWSInputs(env config.EnvConfig) error {
+	if !env.Credentials.HasKeys() && os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_SECRET_ACCESS_KEY") != "" {
+		return errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
+	}
+	for _, file := range []struct{ named, standard string }{
+		{env.SharedConfigFile, config.DefaultSharedConfigFilename()},
+		{env.SharedCredentialsFile, config.DefaultSharedCredentialsFilename()},
+	} {
+		name := cmp.Or(file.named, file.standard)
+		data, err := os.ReadFile(name)
+		if file.named != "" && errors.Is(err, fs.ErrPermission) && !env.Credentials.HasKeys() {
+			return fmt.Errorf("read the AWS configuration: %w", err)
+		}
+		if bytes.HasPrefix(data, []byte("\ufeff")) || bytes.IndexByte(data, 0) >= 0 {
+			return fmt.Errorf("%s is UTF-16 or has a byte order mark, which AWS's tools do not read: save it as plain UTF-8", name)
+		}
+	}
+	return nil
+}
 
-func (p awsProfile) endpoint() string {
-	if envTrue("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS") {
+// s3Endpoint returns "" for Amazon's.
+func (c awsConfig) s3Endpoint() string {
+	if aws.ToBool(cmp.Or(c.env.IgnoreConfiguredEndpoints, c.profile.IgnoreConfiguredEndpoints)) {
 		return ""
 	}
-	return cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p.values["endpoint_url"])
+	ofEnv, _, _ := c.env.GetServiceBaseEndpoint(context.Background(), "S3") // neither can fail
+	ofProfile, _, _ := c.profile.GetServiceBaseEndpoint(context.Background(), "S3")
+	return cmp.Or(ofEnv, c.env.BaseEndpoint, ofProfile, c.profile.BaseEndpoint)
 }
 
-func (p awsProfile) region() string {
-	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.values["region"])
-}
+// s3Region returns "" if none is configured, so that the store is asked for the bucket's.
+func (c awsConfig) s3Region() string { return cmp.Or(c.env.Region, c.profile.Region) }
 
-// transport trusts the configured CA bundle in addition to the system's CAs.
-func (p awsProfile) transport(secure bool) (*http.Transport, error) {
+// s3Transport trusts the configured CA bundle in addition to the system's CAs.
+func (c awsConfig) s3Transport(secure bool) (*http.Transport, error) {
 	t, err := minio.DefaultTransport(secure)
 	if err != nil {
 		return nil, err
@@ -115,80 +149,8 @@ func (p awsProfile) transport(secure bool) (*http.Transport, error) {
 	t.DialContext = dial.WithNetwork(dial.TCP(30 * time.Second))
 	t.MaxIdleConnsPerHost = maxCalls
 	t.ResponseHeaderTimeout = 0 // stallGuard has one that grows with the object
-	bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p.values["ca_bundle"])
-	if !secure {
-		return t, nil
+	if secure {
+		t.TLSClientConfig.RootCAs = c.roots
 	}
-	if bundle == "" {
-		system, _ := x509.SystemCertPool() // nil after an error
-		t.TLSClientConfig.RootCAs = publicca.Fallback(cmp.Or(t.TLSClientConfig.RootCAs, system))
-		return t, nil
-	}
-	pem, err := os.ReadFile(textio.ExpandHome(bundle))
-	if err != nil {
-		return nil, fmt.Errorf("read the CA bundle: %w; correct AWS_CA_BUNDLE or the profile's ca_bundle", err)
-	}
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s has no PEM certificate: correct AWS_CA_BUNDLE or the profile's ca_bundle", bundle)
-	}
-	t.TLSClientConfig.RootCAs = roots
 	return t, nil
-}
-
-// credentialSource is one place that may have credentials.
-type credentialSource struct {
-	name string
-	credentials.Provider
-	required bool // the user has configured it, so its failure is an error
-}
-
-func (s credentialSource) keyPair(cc *credentials.CredContext) (credentials.Value, error) {
-	v, err := s.RetrieveWithCredContext(cc)
-	if ini.IsErrDelimiterNotFound(err) || ini.IsErrEmptyKeyName(err) { // they quote the line
-		err = errors.New("the file has a malformed line")
-	}
-	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("key id or secret key not set")
-	}
-	return v, err
-}
-
-const roleTimeout = 5 * time.Second
-
-// sources lists the places in the order in which they count.
-func (p awsProfile) sources(transport http.RoundTripper) ([]credentialSource, error) {
-	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
-	if id+secret != "" && (id+os.Getenv("AWS_ACCESS_KEY") == "" || secret+os.Getenv("AWS_SECRET_KEY") == "") { // the older names
-		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
-	}
-	all := []credentialSource{
-		{name: "AWS_ACCESS_KEY_ID", Provider: &credentials.EnvAWS{}},
-		{name: "MINIO_ACCESS_KEY", Provider: &credentials.EnvMinio{}},
-	}
-	for _, s := range all {
-		if _, err := s.keyPair(nil); err == nil {
-			return all, nil
-		}
-	}
-	if own, err := p.identity(); err != nil {
-		return nil, err
-	} else if own != nil {
-		return append(all, *own), nil
-	}
-	all = append(all, credentialSource{name: "profile " + p.name, Provider: &credentials.Static{}}) // for the list of failures
-	platform := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
-	if platform != "" || !p.explicit && !envTrue("AWS_EC2_METADATA_DISABLED") {
-		role := &credentials.IAM{Client: &http.Client{Timeout: roleTimeout, Transport: transport}}
-		if platform == "" {
-			role.Endpoint = strings.TrimRight(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
-		} else {
-			role.Client.Timeout += dial.LookupAllowance // STS has a name, and minio-go takes no context here
-		}
-		all = append(all, credentialSource{"the machine's role", role, platform != ""})
-	}
-	return all, nil
 }

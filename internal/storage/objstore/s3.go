@@ -24,7 +24,7 @@ import (
 type s3Store struct {
 	downloads
 	client         *minio.Client
-	credentials    *credentialChain
+	credentials    *awsCredentials
 	endpoint       string
 	bucket, prefix string
 
@@ -33,17 +33,16 @@ type s3Store struct {
 }
 
 func openS3(bucket, prefix string, o Options) (Store, error) {
-	profile, err := loadProfile()
+	found, err := loadAWS(o.Region, o.ProcessTimeout)
 	if err != nil {
 		return nil, err
 	}
-	profile.processTimeout = o.ProcessTimeout
-	endpoint := cmp.Or(o.Endpoint, profile.endpoint(), "https://s3.amazonaws.com")
+	endpoint := cmp.Or(o.Endpoint, found.s3Endpoint(), "https://s3.amazonaws.com")
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("S3 endpoint %q: it must be http://HOST:PORT or https://HOST", Redact(endpoint))
 	}
-	s := &s3Store{credentials: &credentialChain{}, endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix, throttleTimeout: o.ThrottleTimeout}
+	s := &s3Store{credentials: newS3Credentials(found.Credentials), endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix, throttleTimeout: o.ThrottleTimeout}
 	s.downloads = downloads{s}
 	lookup, err := o.bucketLookup(u)
 	if err != nil {
@@ -53,15 +52,12 @@ func openS3(bucket, prefix string, o Options) (Store, error) {
 		return nil, err
 	}
 	if o.Transport == nil {
-		if o.Transport, err = profile.transport(u.Scheme == "https"); err != nil {
+		if o.Transport, err = found.s3Transport(u.Scheme == "https"); err != nil {
 			return nil, err
 		}
 	}
-	if s.credentials.sources, err = profile.sources(o.Transport); err != nil {
-		return nil, err
-	}
 	s.client, err = minio.New(u.Host, &minio.Options{
-		Creds: credentials.New(s.credentials), Secure: u.Scheme == "https", Region: cmp.Or(o.Region, profile.region()),
+		Creds: credentials.New(s.credentials), Secure: u.Scheme == "https", Region: cmp.Or(o.Region, found.s3Region()),
 		Transport: regionRouter{stallGuard{o.Transport, cmp.Or(o.Stall, defaultStall)}, s}, MaxRetries: maxTries, BucketLookup: lookup,
 	})
 	if err != nil {

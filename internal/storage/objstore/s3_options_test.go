@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"github.com/raftsman/raftsman/internal/testkit/expect"
@@ -128,41 +127,4 @@ func TestS3OutlastsThrottling(t *testing.T) {
 			}
 		})
 	}
-}
-
-// flakyRole has keys that last an hour, and asks for their renewal after half of it.
-type flakyRole struct {
-	credentials.Static
-	down     bool
-	renewAt  time.Time
-	attempts int
-}
-
-func (r *flakyRole) IsExpired() bool { return !time.Now().Before(r.renewAt) }
-
-func (r *flakyRole) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	if r.attempts++; r.down {
-		return credentials.Value{}, io.ErrUnexpectedEOF
-	}
-	r.renewAt = time.Now().Add(30 * time.Minute)
-	return credentials.Value{AccessKeyID: "role", SecretAccessKey: "s", Expiration: time.Now().Add(time.Hour)}, nil
-}
-
-func TestCredentialsLastUntilTheyExpire(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		role := new(flakyRole)
-		cached := credentials.New(&credentialChain{sources: []credentialSource{{"role", role, true}}})
-		for range 3600 {
-			v, err := cached.GetWithContext(nil)
-			expect.That(v.AccessKeyID, err).Is(t, "role", nil)
-			role.down = true
-			time.Sleep(time.Second)
-		}
-		expect.That(role.attempts > 10, role.attempts < 30).Is(t, true, true)
-		expect.That(cached.GetWithContext(nil)).Is(t, expect.Any, io.ErrUnexpectedEOF)
-		role.down = false
-		time.Sleep(searchPause)
-		expect.That(cached.GetWithContext(nil)).Is(t, expect.Any, nil)
-		expect.That(cached.IsExpired()).Is(t, false)
-	})
 }

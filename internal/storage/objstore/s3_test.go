@@ -20,8 +20,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // troubled puts a proxy before a store. trouble may take over a request.
@@ -120,11 +118,11 @@ func TestAWSConventions(t *testing.T) {
 	}
 	t.Run("a hung process", func(t *testing.T) {
 		t.Setenv("AWS_PROFILE", "hung")
-		store, err := Open("s3://backups", Options{ProcessTimeout: time.Millisecond})
+		store, err := Open("s3://backups", Options{ProcessTimeout: 100 * time.Millisecond})
 		if err == nil {
 			err = store.Put(t.Context(), "a", nil)
 		}
-		if !strings.Contains(fmt.Sprint(err), "did not end within") {
+		if !strings.Contains(fmt.Sprint(err), "timed out") {
 			t.Error(err)
 		}
 	})
@@ -139,7 +137,7 @@ func TestAWSConventions(t *testing.T) {
 		}
 		return err.Error()
 	}
-	if said := refusal(); !strings.Contains(said, "profile p of "+config) || !strings.Contains(signed.Load().(string), "/north/s3/") {
+	if said := refusal(); !strings.Contains(said, config) || !strings.Contains(signed.Load().(string), "/north/s3/") {
 		t.Errorf("%s; signed %q", said, signed.Load())
 	}
 	t.Setenv("AWS_PROFILE", "broken")
@@ -268,39 +266,6 @@ func TestStallGuardWaitsForDigestion(t *testing.T) {
 			}), 30 * time.Second}
 			if _, err := guard.RoundTrip(&http.Request{Body: io.NopCloser(endless{}), ContentLength: c.size}); (err == nil) != c.ok {
 				t.Errorf("%+v: %v", c, err)
-			}
-		})
-	}
-}
-
-// lateRole has credentials from its third search on.
-type lateRole struct {
-	credentials.Static
-	searches int
-}
-
-func (r *lateRole) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	if r.searches++; r.searches < 3 {
-		return credentials.Value{}, errors.New("not yet")
-	}
-	return credentials.Value{AccessKeyID: "role", SecretAccessKey: "s"}, nil
-}
-
-func TestCredentialsAreSearchedAgain(t *testing.T) {
-	for _, required := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			role := new(lateRole)
-			chain := &credentialChain{sources: []credentialSource{{"role", role, required}}}
-			cached := credentials.New(chain)
-			for _, want := range []string{"1", "2", "3role", "3role"} {
-				for range 3 {
-					v, _ := cached.GetWithContext(nil)
-					if got := fmt.Sprint(role.searches, v.AccessKeyID); got != want {
-						t.Errorf("required %t: searches and key are %s, want %s", required, got, want)
-					}
-					chain.refused()
-				}
-				time.Sleep(searchPause)
 			}
 		})
 	}

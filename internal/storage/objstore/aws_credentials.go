@@ -1,0 +1,131 @@
+package objstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// AWSCredentials reads the AWS configuration, and returns a function for the keys that an S3 store would use.
+// That fetches them at its first call, renews those that expire, and may be called concurrently.
+func AWSCredentials(processTimeout time.Duration) (func() (aws.Credentials, error), error) {
+	c, err := loadAWS("", processTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return (&awsCredentials{provider: c.Credentials}).get, nil
+}
+
+// searchPause is the least time between two requests for credentials.
+const searchPause = 5 * time.Second
+
+// awsCredentials spares an issuer that fails, and hands its credentials to the S3 client.
+type awsCredentials struct {
+	provider aws.CredentialsProvider
+	// optional is set if nothing is configured and the machine may have no role. After a failure,
+	// requests are then anonymous until the store refuses one.
+	optional bool
+
+	mu        sync.Mutex
+	value     aws.Credentials // the last that were issued
+	err       error           // stands until retryAt
+	retryAt   time.Time
+	anonymous bool
+}
+
+func newS3Credentials(provider aws.CredentialsProvider) *awsCredentials {
+	return &awsCredentials{provider: provider, optional: aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil))}
+}
+
+func (c *awsCredentials) get() (aws.Credentials, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.anonymous || time.Now().Before(c.retryAt) {
+		return c.value, c.err
+	}
+	value, err := c.provider.Retrieve(context.Background())
+	if err == nil && !value.HasKeys() {
+		err = errors.New("the issuer has sent no keys")
+	}
+	left := time.Until(c.value.Expires.Add(renewBefore)) // the cache has moved Expires forward
+	switch {
+	case err == nil:
+		c.value, c.err = value, nil
+		if value.Expired() && time.Until(value.Expires) > -renewBefore { // valid, but due for renewal at once
+			c.retryAt = time.Now().Add(searchPause)
+		}
+	case left > 0: // requests wait for each attempt, so attempts are rare while much time is left
+		c.retryAt = time.Now().Add(min(max(left/4, searchPause), left))
+	default:
+		c.err = fmt.Errorf("no credentials were found: %w", withoutOutput(err))
+		c.retryAt = time.Now().Add(searchPause)
+		c.anonymous = c.optional && !c.value.HasKeys()
+	}
+	return c.value, c.err
+}
+
+// withoutOutput replaces the error that quotes what a credential_process has printed, secrets included.
+func withoutOutput(err error) error {
+	if strings.Contains(err.Error(), "parse failed of process output") {
+		return errors.New("the output of credential_process is not the JSON that AWS specifies")
+	}
+	return err
+}
+
+// Retrieve implements credentials.Provider.
+func (c *awsCredentials) Retrieve() (credentials.Value, error) {
+	v, err := c.get()
+	if err != nil && c.optional && !v.HasKeys() {
+		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
+	}
+	return credentials.Value{AccessKeyID: v.AccessKeyID, SecretAccessKey: v.SecretAccessKey, SessionToken: v.SessionToken, SignerType: credentials.SignatureV4}, err
+}
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (c *awsCredentials) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return c.Retrieve()
+}
+
+// IsExpired implements credentials.Provider. It turns the S3 client's cache off, since the provider has one.
+func (c *awsCredentials) IsExpired() bool { return true }
+
+// current returns the last credentials without renewing them.
+func (c *awsCredentials) current() aws.Credentials {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.value
+}
+
+// refused notes that the store has refused a request, and says where the credentials came from.
+func (c *awsCredentials) refused() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.anonymous = false
+	switch {
+	case c.err != nil:
+		return fmt.Sprintf("%v; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE", c.err)
+	case c.value.Source == config.CredentialsSourceName:
+		return "the credentials are those of AWS_ACCESS_KEY_ID"
+	}
+	return "the credentials are those of " + c.value.Source
+}
+
+// redact removes the credentials from a response's error: a proxy's error page may quote the request.
+func (c *awsCredentials) redact(err error) error {
+	const minLength = 8 // a shorter one would match parts of words
+	v := c.current()
+	for _, secret := range []string{v.SessionToken, v.SecretAccessKey, v.AccessKeyID} {
+		if len(secret) >= minLength && strings.Contains(err.Error(), secret) {
+			err = errors.New(strings.ReplaceAll(err.Error(), secret, "[redacted]"))
+		}
+	}
+	return err
+}
