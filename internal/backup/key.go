@@ -62,6 +62,8 @@ func ParseKeys(file []byte) (keys []*Key, err error) {
 			err = errors.New("it has only a public key: backups need the secret key, which begins with AGE-SECRET-KEY-")
 		case strings.HasPrefix(line, "AGE-ENCRYPTION.ORG/"), strings.HasPrefix(line, "-----BEGIN AGE"):
 			return nil, errors.New("it is itself encrypted: decrypt it with age --decrypt first")
+		case strings.ContainsRune(line, 0):
+			return nil, errors.New("it is binary data, or UTF-16 without a byte order mark: save it as UTF-8")
 		default:
 			key, err := parseKey(line)
 			if err != nil {

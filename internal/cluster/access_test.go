@@ -129,7 +129,7 @@ func TestACLsWrittenByHand(t *testing.T) {
 	const rest = `"principal":"User:alice","operation":"Read","resource_type":"topic","resource_name":"t"}`
 	f("a", `{"permission":"allow",`+rest, true, "")
 	f("a", `{"permission":"allow","comment":"for reports","by":"ann",`+rest, true, "")
-	f("a", `nonsense`, true, "double quotes") // its last good value stays
+	f("a", `nonsense`, true, "not valid JSON") // its last good value stays
 	f("b", `{"permission":"deny","hosts":"10.0.0.1",`+rest, false, "only superusers")
 	f("b", `{"permission":"allow"}`, true, "missing field")
 	f("b", ``, false, "only superusers")

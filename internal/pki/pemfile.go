@@ -109,6 +109,8 @@ func (f File) remedy(tool string) string {
 		return "remove its trust settings with openssl x509"
 	case block != nil:
 		return fmt.Sprintf("it holds a %.40s, so check that it is the right file", block.Type)
+	case strings.Contains(f.Text, "B\x00E\x00G\x00I\x00N"):
+		return "it is UTF-16 without a byte order mark, so save it as UTF-8"
 	case strings.Contains(f.Text, "-----BEGIN"):
 		return "it is truncated or has lost its line breaks, so copy it again"
 	}

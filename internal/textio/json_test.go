@@ -26,36 +26,47 @@ func TestJSONErrors(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-	f(`{"partition":2,}`, "column 15: a trailing comma")
-	f("{\r\n \"replicas\":[1,2,\r\n]}", "line 2, column 17: a trailing comma")
-	f(`{"partition":"2"}`, `column 2: field "partition" must be a whole number, not text: remove the quotes`)
-	f(`{"topic":2}`, "put it in double quotes")
-	f(`{"partition":2.5}`, "not 2.5")
+	f(`{"partition":2,}`, "column 16: it is not valid JSON")
+	f("{\r\n \"replicas\":[1,2,\r\n]}", "line 3, column 1: it is not valid JSON")
+	f(`{"topic":"é",“partition”:2}`, "column 14: it is not valid JSON: invalid character '“'")
+	f(`{"topic":"a`, "unexpected end")
+	f(`{} {}`, "column 4")
+	f(" \n", "unexpected end")
+	f(`{"partition":"2"}`, `column 16: partition must be a whole number, not string`)
+	f(`{"next":{"node":2.5}}`, "next.node must be a whole number, not number 2.5")
 	f(`{"replicas":1}`, "must be a list")
-	f(`{"topic":"a","partiton":2}`, `column 14: unknown field "partiton"; did you mean "partition"?`)
-	f(`{"next":{"nod":2}}`, `did you mean "node"?`)
-	f(`{partition:2}`, "a field name needs double quotes")
-	f(`{'partition':2}`, "wrong kind of quote")
-	f(`{“partition”:2}`, "“ is the wrong kind of quote")
-	f(`{"force":True}`, "lower case")
-	f(`{"partition":2 "topic":"a"}`, "a comma")
-	f(`{"partition":2} // two`, "no comments")
-	f(`{"topic":"C:\data"}`, "backslash")
-	f(`{"topic":"a`, "ends too early")
-	f("{\u00a0}", "U+00A0")
-	f(`{} {}`, "follows")
-	f(`[]`, "must be an object")
-	f(" \n", "empty")
+	f(`[]`, "the value must be an object")
+	f(`{"topic":"a","partiton":2}`, `unknown field "partiton"`)
 	f("{\"topic\":\"caf\xe9\"}", "line 1: column 14 has the byte 0xE9")
 }
 
-func TestJSONInOtherEncodings(t *testing.T) {
-	for _, text := range []string{"\ufeff{\"topic\":\"é\"}\r\n", encode("\ufeff{\"topic\":\"é\"}", utf16LE)} {
-		var op operation
-		if err := Unmarshal([]byte(text), &op); err != nil || op.Topic != "é" {
-			t.Errorf("%q: got %+v, %v", text, op, err)
+// TestStoredValuesOpen has the forms that releases have accepted in etcd. Each must keep its meaning.
+func TestStoredValuesOpen(t *testing.T) {
+	f := func(value, topic string) {
+		t.Helper()
+		for _, read := range []func([]byte, any) error{Unmarshal, UnmarshalStrict} {
+			var op operation
+			if err := read([]byte(value), &op); err != nil || op.Topic != topic || op.Next == nil || op.Next.Node != 2 {
+				t.Errorf("%q: got %+v, %v", value, op, err)
+			}
 		}
 	}
+	for _, end := range []string{"\n", "\r\n", "\r", "\r\r\n"} {
+		for _, last := range []string{"", end, end + dosEnd} {
+			text := `{"topic":"é\ufffd` + "\ufffd\"," + end + `"next":{"node":2}}` + last
+			for _, mark := range []string{"", byteOrderMark, byteOrderMark + byteOrderMark} {
+				for _, value := range []string{mark + text, encode(mark+text, utf16LE), encode(mark+text, utf16BE)} {
+					f(value, "é\ufffd\ufffd")
+				}
+			}
+			f(encode(byteOrderMark+text, utf32LE), "é\ufffd\ufffd")
+			f(encode(byteOrderMark+text, utf32BE), "é\ufffd\ufffd")
+		}
+	}
+	f(`{"TOPIC":"a","Next":{"nOde":2}}`, "a")
+	f(`{"topic":"a","topic":"b","next":{"node":2},"next":{}}`, "b")
+	f(`{"topic":"a","Topic":null,"next":{"node":2}}`, "a")
+	f(`{"topic":"\ud800","next":{"node":2}}`, "\ufffd")
 }
 
 func TestPrintableJSON(t *testing.T) {

@@ -6,17 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
+	"slices"
 )
 
 // Options configure Lines.
 type Options struct {
 	Encoding Encoding
-	// Raw decodes nothing and ends lines at LF alone, so that they keep every other byte.
+	// Raw decodes nothing, so that lines keep every byte but LF.
 	Raw bool
-	// MaybeBinary is for input that need not be text. A detected UTF-16 or UTF-32 must be
-	// confirmed by the first lines, and a CR in binary data is no line end.
+	// MaybeBinary is for input that need not be text: a line of binary data keeps a CR at its end.
 	MaybeBinary bool
 	// MaxLine is the longest line in bytes.
 	MaxLine int
@@ -25,15 +23,18 @@ type Options struct {
 	Cut func(unread []byte) int
 }
 
-// Line is one line without its end.
+// Line is one line without its end, which is LF or CRLF.
 type Line struct {
 	Number int64  // from 1
 	Text   []byte // valid until the next call of Next
-	// Invalid is an *EncodingError if the line is not text. Later lines can still be read.
+	// Invalid says why the line is not text. Later lines can still be read.
 	Invalid error
 	// Converted says that the input is in another encoding than Text.
 	Converted bool
 }
+
+// ErrCarriageReturns is the Line.Invalid of a text that has no LF, but CR between its lines.
+var ErrCarriageReturns = errors.New(`the lines end with CR alone: convert them with tr '\r' '\n'`)
 
 // Lines reads lines as they arrive.
 type Lines struct {
@@ -41,11 +42,9 @@ type Lines struct {
 	in      io.Reader
 	scanner *bufio.Scanner
 	number  int64
-	ends    string // the bytes that end a line; empty until the first line has ended
-	afterCR bool   // an LF that comes next belongs to the last line's end
-	crlf    bool   // the last line of text ended with CRLF
-	unended bool   // the last line has no line end
-	cut     bool   // Options.Cut has ended the last Line, so the next has the same number
+	hasLF   bool // a line has ended
+	crlf    bool // the last line of text ended with CRLF
+	cut     bool // Options.Cut has ended the last Line, so the next has the same number
 }
 
 // NewLines reads nothing yet.
@@ -71,27 +70,51 @@ func (l *Lines) Next() (Line, error) {
 		return Line{}, io.EOF
 	}
 	l.number++
-	line := Line{Number: l.number, Text: l.scanner.Bytes(), Converted: l.opts.Encoding.converts()}
+	line := Line{Number: l.number, Text: l.scanner.Bytes(), Converted: l.opts.Encoding.codec != nil}
 	if l.opts.Raw {
 		return line, nil
 	}
-	if !l.verbatim(line.Text) {
-		// Files that were joined have a mark at the start of each.
-		for bytes.HasPrefix(line.Text, []byte(byteOrderMark)) {
-			line.Text = line.Text[len(byteOrderMark):]
-		}
-		l.crlf = bytes.HasSuffix(line.Text, []byte("\r"))
-		line.Text = bytes.TrimRight(line.Text, "\r")
+	hasCR := bytes.HasSuffix(line.Text, []byte("\r"))
+	if !hasCR || !l.isBinary(line) {
+		l.crlf = hasCR
+		line.Text = trimText(line.Text)
 	}
 	line.Invalid = l.opts.Encoding.check(line.Text)
+	if line.Invalid == nil && !l.hasLF && bytes.ContainsRune(line.Text, '\r') && !slices.ContainsFunc(line.Text, isControl) {
+		line.Invalid = ErrCarriageReturns
+	}
 	return line, nil
 }
 
+// trimText removes carriage returns from the end, and a byte order mark from the start. Joined files have several marks.
+func trimText(line []byte) []byte {
+	for bytes.HasPrefix(line, []byte(byteOrderMark)) {
+		line = line[len(byteOrderMark):]
+	}
+	return bytes.TrimRight(line, "\r")
+}
+
+// isBinary reports whether the CR that ends a line is data. After a line with CRLF, that needs more evidence.
+func (l *Lines) isBinary(line Line) bool {
+	if !l.opts.MaybeBinary || line.Converted {
+		return false
+	}
+	notText := l.opts.Encoding.check(line.Text) != nil
+	if l.crlf {
+		return notText && slices.ContainsFunc(line.Text, isControl)
+	}
+	return notText || isControl(line.Text[0]) // as in a protobuf message
+}
+
+// isControl leaves out white space, escapes and separators, which text has too.
+func isControl(b byte) bool { return b < '\t' || b > '\r' && b < dosEnd[0] }
+
 func (l *Lines) start() (err error) {
-	if l.opts.Raw {
-		l.ends = "\n"
-	} else if l.in, l.opts.Encoding, err = l.opts.Encoding.decoded(l.in, l.opts.MaybeBinary); err != nil {
-		return err
+	if !l.opts.Raw {
+		l.in, l.opts.Encoding, err = l.opts.Encoding.reader(l.in)
+		if err != nil {
+			return err
+		}
 	}
 	l.scanner = bufio.NewScanner(l.in)
 	most := l.opts.MaxLine + len("\r\n")
@@ -104,31 +127,19 @@ func (l *Lines) start() (err error) {
 const dosEnd = "\x1a"
 
 func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	if l.afterCR && len(data) > 0 {
-		if l.afterCR = false; data[0] == '\n' {
-			advance, line, err = l.split(data[1:], atEOF)
-			return advance + 1, line, err
-		}
-	}
 	if l.opts.Cut != nil {
 		if n := l.opts.Cut(data); n > 0 && !bytes.ContainsAny(data[:n], "\r\n") {
 			l.cut = true
 			return n, data[:n], nil
 		}
 	}
-	if l.ends == "" && bytes.IndexByte(data, '\n') >= 0 {
-		l.ends = "\n"
-	} else if l.ends == "" && bytes.IndexByte(bytes.TrimRight(data, "\r"), '\r') >= 0 && !l.binary(data) {
-		l.ends = "\r\n"
-	}
-	if i := bytes.IndexAny(data, l.ends); i >= 0 {
-		l.afterCR = data[i] == '\r'
+	if i := bytes.IndexByte(data, '\n'); i >= 0 {
+		l.hasLF = true
 		return i + 1, data[:i], nil
 	}
 	if !atEOF || len(data) == 0 || !l.opts.Raw && string(data) == dosEnd {
 		return 0, nil, nil
 	}
-	l.unended = true
 	return len(data), data, nil
 }
 
@@ -140,35 +151,4 @@ type LongLineError struct {
 
 func (e *LongLineError) Error() string {
 	return fmt.Sprintf("line %d is longer than %d bytes", e.Number, e.limit)
-}
-
-// Decode returns a whole text in UTF-8, with LF after each line. With an error, which names the
-// first invalid line, the text still has all lines, and the invalid ones as they were.
-func Decode(data []byte) (text []byte, err error) {
-	lines := NewLines(bytes.NewReader(data), Options{MaxLine: 4 * len(data)})
-	for {
-		line, end := lines.Next()
-		if end != nil { // io.EOF: no line can reach the limit
-			return text, err
-		}
-		if line.Invalid != nil && err == nil {
-			err = fmt.Errorf("line %d: %w; save it as UTF-8", line.Number, line.Invalid)
-		}
-		text = append(append(text, line.Text...), '\n')
-	}
-}
-
-// Lenient is Decode for readers that skip what they do not understand, such as those of PEM.
-func Lenient(data []byte) []byte {
-	text, _ := Decode(data)
-	return text
-}
-
-// ReadSecret reads a password or a token from a file, without the line ends after it.
-func ReadSecret(name string) (string, error) {
-	data, err := os.ReadFile(name)
-	if _, marked := markOf(data); marked { // else a secret may be any bytes
-		data = Lenient(data)
-	}
-	return strings.TrimRight(string(data), "\r\n"), err
 }

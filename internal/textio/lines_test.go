@@ -8,25 +8,12 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
 func encode(text string, e Encoding) string {
-	var out []byte
-	unit := make([]byte, e.width)
-	for _, r := range text {
-		if e.width == 4 {
-			e.order.PutUint32(unit, uint32(r))
-			out = append(out, unit...)
-			continue
-		}
-		for _, u := range utf16.AppendRune(nil, r) {
-			e.order.PutUint16(unit, u)
-			out = append(out, unit...)
-		}
-	}
-	return string(out)
+	saved, _ := e.codec.NewEncoder().String(text)
+	return saved
 }
 
 func readAll(t *testing.T, in io.Reader, opts Options) (texts []string) {
@@ -44,23 +31,68 @@ func readAll(t *testing.T, in io.Reader, opts Options) (texts []string) {
 }
 
 func TestSavedFormsAreTheSame(t *testing.T) {
-	want := []string{"first", "", "café 😀", "last"}
-	for _, end := range []string{"\n", "\r\n", "\r"} {
+	want := []string{"first", "", "café 😀 上 \ufffd", "last"}
+	for _, end := range []string{"\n", "\r\n"} {
 		for _, last := range []string{"", end, end + dosEnd} {
 			text := strings.Join(want, end) + last
-			marked := []string{text, "\ufeff" + text, encode("\ufeff"+text, utf16LE), encode("\ufeff"+text, utf16BE), encode("\ufeff"+text, utf32LE), encode("\ufeff"+text, utf32BE)}
-			for _, saved := range marked {
-				if got := readAll(t, iotest.OneByteReader(strings.NewReader(saved)), Options{}); !slices.Equal(got, want) {
-					t.Errorf("%q, byte by byte: got %q", saved, got)
-				}
+			forms := []string{text, byteOrderMark + text}
+			for _, e := range []Encoding{utf16LE, utf16BE, utf32LE, utf32BE} {
+				forms = append(forms, encode(byteOrderMark+text, e))
 			}
-			for _, saved := range append(marked, encode(text, utf16LE), encode(text, utf16BE)) {
-				if got := readAll(t, strings.NewReader(saved), Options{}); !slices.Equal(got, want) {
-					t.Errorf("%q: got %q", saved, got)
+			for _, saved := range forms {
+				for _, in := range []io.Reader{strings.NewReader(saved), iotest.OneByteReader(strings.NewReader(saved))} {
+					if got := readAll(t, in, Options{MaybeBinary: true}); !slices.Equal(got, want) {
+						t.Errorf("%q: got %q", saved, got)
+					}
+				}
+				if got, err := Decode([]byte(saved)); err != nil || string(got) != strings.Join(want, "\n")+"\n" {
+					t.Errorf("%q is decoded as %q, %v", saved, got, err)
 				}
 			}
 		}
 	}
+}
+
+func TestBinaryLinesKeepTheirBytes(t *testing.T) {
+	f := func(input string, want ...string) {
+		t.Helper()
+		var got []string
+		lines := NewLines(strings.NewReader(input), Options{MaybeBinary: true, MaxLine: 1 << 10})
+		line, err := lines.Next()
+		for ; err == nil; line, err = lines.Next() {
+			got = append(got, string(line.Text))
+		}
+		if !errors.Is(err, io.EOF) || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v", got, err)
+		}
+	}
+	for _, data := range []string{
+		"x\x00y\x00", "\x00x\x00y", "x\x00y\x00\n\x00z\x00", "\x08\r\x10\x01", "\x08\r", "\x96\r\x97", "\xff\x80\r", "a\n\xff\x80\r", "\x00\x01\r",
+	} {
+		f(data, strings.Split(data, "\n")...)
+		f(data+"\n", strings.Split(data, "\n")...)
+	}
+	f("a\r\nn\xe9e\r\n", "a", "n\xe9e")
+	f("a\x01b\r\n", "a\x01b")
+}
+
+func TestLinesThatEndWithCRAloneAreRefused(t *testing.T) {
+	if line, err := NewLines(strings.NewReader("a\rb\r"), Options{MaxLine: 10}).Next(); err != nil || !errors.Is(line.Invalid, ErrCarriageReturns) {
+		t.Errorf("got %+v, %v", line, err)
+	}
+}
+
+func FuzzLines(f *testing.F) {
+	f.Add([]byte("x\x00y\x00\n\xff"))
+	f.Add([]byte("\xff\xfe\x00\xd8"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		lines := NewLines(bytes.NewReader(data), Options{MaybeBinary: true, MaxLine: 4 * len(data)})
+		for line, err := lines.Next(); err == nil; line, err = lines.Next() {
+			if !line.Converted && !bytes.Contains(data, line.Text) {
+				t.Fatalf("line %q is not in the input", line.Text)
+			}
+		}
+	})
 }
 
 func TestLines(t *testing.T) {
@@ -78,6 +110,7 @@ func TestLines(t *testing.T) {
 	f("10%\r20%\nb\r\r\n", Options{}, "10%\r20%", "b")
 	f("\ufeffa\n\ufeffb\n", Options{}, "a", "b")
 	f("caf\xe9 \x80\r\n", Options{Encoding: windows}, "café €")
+	f(encode("a\r\nb", utf16BE), Options{Encoding: utf16BE}, "a", "b")
 	f("\ufeffcafé", Options{Encoding: windows}, "café")
 	f("\ufeffa\r\n\n\x00\xff\n\x1a", Options{Raw: true}, "\ufeffa\r", "", "\x00\xff", "\x1a")
 }
@@ -97,6 +130,7 @@ func TestInvalidText(t *testing.T) {
 		}
 	}
 	f("a\ncafé caf\xe9\n", "line 2: column 9 has the byte 0xE9, which is not UTF-8")
+	f(encode("a", utf16LE), "UTF-16 without a byte order mark")
 	f("abc\n\x00\x00\x01", "line 2: column 1 has a zero byte")
 	f(encode("\ufeffa\nb", utf16LE)+"\x00\xd8c\x00", "line 2: column 2 is not valid UTF-16LE")
 	f(encode("\ufeffa", utf16BE)+"\x00", "line 1: column 2 is not valid UTF-16BE")

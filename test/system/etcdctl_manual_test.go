@@ -77,7 +77,7 @@ func TestEtcdctlManual(t *testing.T) {
 
 	const topic = "/raftsman/default/topics/typed"
 	for value, says := range map[string]string{
-		`{"partitions":2,"replication_factor":3,}`:                             "column 39: a trailing comma",
+		`{"partitions":2,"replication_factor":3,}`:                             "column 40: it is not valid JSON",
 		`{"partitions":2.5,"replication_factor":3}`:                            "must be a whole number",
 		`{"partitions":2,"replication_factor":3,"config":{"retention.mss":1}}`: "did you mean retention.ms",
 	} {

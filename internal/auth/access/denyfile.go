@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/jobs"
@@ -127,13 +128,11 @@ func (g *Gate) readDenyFile() error {
 	g.reading.Lock()
 	defer g.reading.Unlock()
 	g.clock.extend(g.opts.Now())
-	principals, err := loadDenyFile(g.opts.DenyFile)
-	if err != nil {
-		return err
-	}
-	old := *cmp.Or(g.denied.Swap(&principals), new([]string))
+	old := *cmp.Or(g.denied.Load(), new([]string))
+	principals, err := loadDenyFile(g.opts.DenyFile, old)
+	g.denied.Store(&principals)
 	if slices.Equal(old, principals) {
-		return nil
+		return err
 	}
 	g.opts.Logger.Warn("the deny file has changed", "file", g.opts.DenyFile, "principals", principals)
 	var added []string
@@ -147,16 +146,25 @@ func (g *Gate) readDenyFile() error {
 	if g.opts.OnDeny != nil {
 		g.opts.OnDeny(added)
 	}
-	return nil
+	return err
 }
 
-// loadDenyFile returns the principals in order. The file need not exist.
-func loadDenyFile(name string) ([]string, error) {
+// loadDenyFile returns the principals in order. The file need not exist. With an error it returns the
+// old principals and the readable ones, so that a faulty file neither lifts nor delays a ban.
+func loadDenyFile(name string, old []string) ([]string, error) {
 	text, err := os.ReadFile(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the deny file: %w", err)
+		return old, fmt.Errorf("read the deny file: %w", err)
 	}
-	return parseDenyFile(text), nil
+	principals := parseDenyFile(text)
+	readable := slices.DeleteFunc(slices.Clone(principals), func(p string) bool { return !utf8.ValidString(p) || strings.ContainsRune(p, 0) })
+	if len(readable) == len(principals) {
+		return principals, nil
+	}
+	_, err = textio.Decode(text)
+	principals = append(readable, old...)
+	slices.Sort(principals)
+	return slices.Compact(principals), fmt.Errorf("read the deny file %s: %w", name, err)
 }
 
 // parseDenyFile takes a name without a type for a user: in an emergency no line may be ignored.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -40,9 +41,8 @@ func (g *EtcdGuard) refresh() {
 		return
 	}
 	g.readAt = time.Now()
-	if principals, err := loadDenyFile(g.file); err == nil { // the Gate reports an error
-		g.denied.Store(&principals)
-	}
+	principals, _ := loadDenyFile(g.file, *cmp.Or(g.denied.Load(), new([]string))) // the Gate reports an error
+	g.denied.Store(&principals)
 }
 
 // Admit refuses a verified certificate whose holder is in the deny file: a node by its id, and a

@@ -146,6 +146,12 @@ func TestDenyFileIsFollowed(t *testing.T) {
 		}
 		name := r.opts.DenyFile
 		after(os.WriteFile(name, []byte("alice"), 0o600), true)
+		after(os.WriteFile(name, []byte("a\x00l\x00i\x00c\x00e\x00"), 0o600), true) // UTF-16 without a mark lifts no ban
+		after(os.WriteFile(name, []byte("# Jos\xe9 has left"), 0o600), false)
+		after(os.WriteFile(name, []byte("Jos\xe9\nalice"), 0o600), true)
+		if err := r.readDenyFile(); err == nil || !strings.Contains(err.Error(), "line 1: column 4 has the byte 0xE9") {
+			t.Errorf("a name in Latin-1: %v", err)
+		}
 		after(errors.Join(os.Remove(name), os.Mkdir(name, 0o700)), true) // unreadable
 		after(os.Remove(name), false)
 	})

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -144,8 +143,8 @@ func (c *Client) exchange(ctx context.Context, cfg *oauth2.Config, code string, 
 
 // ReadSecret reads a ClientConfig.SecretFile.
 func ReadSecret(file string) (string, error) {
-	text, err := os.ReadFile(file)
-	secret := strings.TrimSpace(string(textio.Lenient(text)))
+	text, err := textio.ReadSecret(file)
+	secret := strings.TrimSpace(text)
 	if err == nil && secret == "" {
 		err = errors.New("the file is empty")
 	}

@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,12 +34,13 @@ type publicKey struct {
 // parseKeySet skips encryption keys and those that it does not understand, as RFC 7517 asks. An
 // empty list is valid: the issuer has withdrawn its keys.
 func parseKeySet(text []byte) (keySet, error) {
+	text, notText := textio.Decode(text)
 	var all struct {
 		Source string            `json:"raftsman_source"`
 		Keys   []json.RawMessage `json:"keys"`
 	}
-	if err := json.Unmarshal(textio.Lenient(text), &all); err != nil {
-		return keySet{}, fmt.Errorf("read the key set: %w", err)
+	if err := json.Unmarshal(text, &all); err != nil {
+		return keySet{}, fmt.Errorf("read the key set: %w", cmp.Or(notText, err))
 	}
 	if all.Keys == nil {
 		return keySet{}, errors.New(`the document has no "keys": it is not a JSON Web Key Set`)

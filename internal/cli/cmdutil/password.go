@@ -22,7 +22,7 @@ func ReadPassword(stdin io.Reader) (string, error) {
 	case len(text) == 0:
 		return "", errors.New("the password on standard input is empty")
 	case err != nil || len(text) > maxPassword || bytes.ContainsAny(text, "\r\n"):
-		return "", fmt.Errorf("the password must be one line of UTF-8, with at most %d bytes", maxPassword)
+		return "", fmt.Errorf("the password must be one line of at most %d bytes, in UTF-8 or in UTF-16 with a byte order mark", maxPassword)
 	}
 	return string(text), nil
 }

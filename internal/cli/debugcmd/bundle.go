@@ -25,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/clustercmd"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const (
@@ -206,7 +207,7 @@ func (b *bundleFlags) host(cmd *cobra.Command, w *bundle) {
 	}
 	w.addJSON("environment.json", output.ListOf(env))
 	if text, err := os.ReadFile(b.config); err == nil {
-		w.add("config.yaml", text)
+		w.add("config.yaml", textio.Lenient(text)) // redact finds no secret in UTF-16
 	} else if !errors.Is(err, os.ErrNotExist) || cmd.Flags().Changed("config") {
 		w.missing("config.yaml", err)
 	}
@@ -215,7 +216,7 @@ func (b *bundleFlags) host(cmd *cobra.Command, w *bundle) {
 		if text, err := tailOf(name, bundleLog); err != nil {
 			w.missing(entry, err)
 		} else {
-			w.add(entry, text)
+			w.add(entry, textio.Lenient(text))
 		}
 	}
 	for i, unit := range b.units {

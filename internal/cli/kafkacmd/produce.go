@@ -54,8 +54,8 @@ func NewProduce() *cobra.Command {
 		Use:   "produce TOPIC",
 		Short: "Write lines to a topic, one record per line",
 		Long: `Reads lines from standard input or a file and writes each as a record. Line ends, byte order
-marks and blank lines are left out, and UTF-16 becomes UTF-8. A line that is not UTF-8 is stored
-as it is, with a warning. --raw keeps every byte but LF.
+marks and blank lines are left out, and UTF-16 with a mark becomes UTF-8. A line that is not
+UTF-8 is stored as it is, with a warning. --raw keeps every byte but LF.
 
 --format json reads objects, one per line, indented or in an array, including the JSON output
 of kcat and rpk. Each is a record as raftsman consume --format json prints it, with
@@ -90,7 +90,7 @@ a pipe, or when a record is not acknowledged, the command stops and says where t
 	f.Float64Var(&p.rate, "rate", 0, "records per second; 0: no limit")
 	f.DurationVar(&p.timeout, "timeout", 30*time.Second, "how long to wait for a record's acknowledgement")
 	f.Int32Var(&p.batchBytes, "max-message-bytes", 0, "largest batch, and so the largest record (default: the topic's max.message.bytes)")
-	f.StringVar(&p.encoding, "encoding", "auto", "encoding of the input: auto (UTF-8 or UTF-16), windows-1252, latin1 and others")
+	f.StringVar(&p.encoding, "encoding", "auto", "encoding of the input: auto (UTF-8, or what a byte order mark says), utf-16le, windows-1252, latin1 and others")
 	f.BoolVar(&p.raw, "raw", false, "keep every byte of a line: binary data, carriage returns, byte order marks and empty lines")
 	f.BoolVar(&p.skipInvalid, "skip-invalid", false, "report lines that are invalid or not text, and write the others")
 	f.Int64Var(&p.fromLine, "from-line", 1, "number of the first line to write, to resume after a failure")

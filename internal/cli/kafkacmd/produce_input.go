@@ -85,7 +85,7 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		case line.Number < in.fromLine:
 			continue
 		}
-		if in.json && line.Invalid != nil && !line.Converted && kcatRecord.Match(line.Text) {
+		if in.json && line.Invalid != nil && !line.Converted && !errors.Is(line.Invalid, textio.ErrCarriageReturns) && kcatRecord.Match(line.Text) {
 			line.Invalid = nil
 		}
 		in.warnings.line = line.Number
@@ -109,6 +109,9 @@ var errInterrupted = errors.New("interrupted")
 func (in *input) record(line textio.Line) (*kgo.Record, error) {
 	if errors.Is(line.Invalid, errUnclosedArray) || errors.Is(line.Invalid, errLongRecord) {
 		return nil, line.Invalid
+	}
+	if errors.Is(line.Invalid, textio.ErrCarriageReturns) {
+		return nil, fmt.Errorf("%w, or keep the bytes with --raw", line.Invalid)
 	}
 	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted) {
 		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)

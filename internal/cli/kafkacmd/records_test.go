@@ -200,7 +200,7 @@ func TestWrongLines(t *testing.T) {
 		{produceFlags{format: "json"}, `{"value":"y","value_base64":"eA=="}`, "both"},
 		{produceFlags{format: "json"}, `{"timestamp":1700000000}`, "seconds"},
 		{produceFlags{format: "json"}, `{"headers":7}`, "headers"},
-		{produceFlags{format: "json"}, `{"value":"x"} {}`, "follows"},
+		{produceFlags{format: "json"}, `{"value":"x"} {}`, "column 15"},
 		{produceFlags{format: "json"}, `{"timestamp":"today"}`, "today"},
 		{produceFlags{format: "json"}, `{"value_base64":"!"}`, "base64"},
 		{produceFlags{format: "json", keepPartitions: true}, `{"partition":-1}`, "must not be negative"},

@@ -26,6 +26,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const (
@@ -144,7 +145,7 @@ func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profil
 		if err != nil {
 			return exitcode.Invalid(errors.New("--client-dir needs a profile with the cluster's CA: give --profile-file"))
 		}
-		ca = string(text)
+		ca = string(textio.Lenient(text))
 	}
 	p := profile.Profile{Brokers: own.Brokers, HTTP: own.HTTP, CA: filepath.Join(dir, profile.CAFile)}
 	credentials(&p)

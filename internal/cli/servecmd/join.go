@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -128,6 +129,9 @@ func (w *joinFlags) secret() ([]byte, error) {
 	var secret []byte
 	if err == nil {
 		secret, err = os.ReadFile(w.secretFile)
+	}
+	if text, notText := textio.Decode(secret); notText == nil { // a secret may be any bytes
+		secret = text
 	}
 	if secret = bytes.TrimSpace(secret); err == nil && len(secret) < minSecret {
 		err = exitcode.Invalid(fmt.Errorf("it needs at least %d bytes", minSecret))

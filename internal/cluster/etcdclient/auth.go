@@ -6,13 +6,14 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+
+	"github.com/raftsman/raftsman/internal/pki"
 )
 
 const authenticate = "/etcdserverpb.Auth/Authenticate"
@@ -87,8 +88,7 @@ func readCertificate(file string) *x509.Certificate {
 	if file == "" {
 		return nil
 	}
-	data, _ := os.ReadFile(file)
-	block, _ := pem.Decode(data)
+	block, _ := pem.Decode([]byte(pki.ReadFile(file).Text))
 	if block == nil {
 		return nil
 	}

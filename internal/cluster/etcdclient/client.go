@@ -1,7 +1,6 @@
 package etcdclient
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,8 +15,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -223,20 +220,22 @@ func (e Target) credentials() (cfg *tls.Config, user, password string, err error
 
 // tlsConfig reads the CAs once, and the client certificate for each connection.
 func (e Target) tlsConfig() (*tls.Config, error) {
-	cfg, err := transport.TLSInfo{CertFile: e.Cert, KeyFile: e.Key, Logger: zap.NewNop()}.ClientConfig()
-	if err != nil && e.Cert != "" && e.Key != "" {
-		_, explained := pki.ReadFile(e.Cert).KeyPair(pki.ReadFile(e.Key))
-		return nil, cmp.Or(explained, err)
+	cfg := new(tls.Config)
+	if (e.Cert == "") != (e.Key == "") {
+		return nil, errors.New("give the certificate and its key together")
+	}
+	var err error
+	if e.Cert != "" {
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			pair, err := pki.ReadFile(e.Cert).KeyPair(pki.ReadFile(e.Key))
+			return &pair, err
+		}
+		_, err = cfg.GetClientCertificate(nil)
 	}
 	if err != nil || e.CACert == "" {
 		return cfg, err
 	}
-	if cfg.RootCAs, err = pki.ReadPool(e.CACert); err != nil {
-		// etcd's own reader accepts a file without certificates, which is enough for http endpoints.
-		if empty, refused := tlsutil.NewCertPool([]string{e.CACert}); refused == nil {
-			cfg.RootCAs, err = empty, nil
-		}
-	}
+	cfg.RootCAs, err = pki.ReadPool(e.CACert)
 	return cfg, err
 }
 

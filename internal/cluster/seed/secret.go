@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
@@ -38,11 +39,11 @@ func (s Secret) Check() error {
 }
 
 func (s Secret) read() ([]string, error) {
-	text, err := textio.ReadSecret(string(s))
+	data, err := os.ReadFile(string(s))
 	if err != nil {
 		return nil, err
 	}
-	keys, err := parseSecrets(text)
+	keys, err := parseSecrets(string(textio.Lenient(data))) // a secret may be any bytes
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; make a new file with: raftsman security create-secret FILE", s, err)
 	}
@@ -50,7 +51,7 @@ func (s Secret) read() ([]string, error) {
 }
 
 func parseSecrets(text string) (keys []string, err error) {
-	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
