@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs a pinned Azurite, Microsoft's emulator of Azure Storage, into the user's cache unless it is
-# there, and prints the path of its Blob service. It needs Node.js and npm.
+# there, and prints the path of its Blob service. It needs Node.js 26.
 set -euo pipefail
-version=3.35.0
+version=3.37.0
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman/azurite-$version
 mkdir -p "$dir"
 exec 9>"$dir.lock"

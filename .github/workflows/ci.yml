@@ -11,7 +11,7 @@ jobs:
     timeout-minutes: 90
     # The system tests need root on Debian, and start their own Docker daemon.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size 8g --volume /var/lib/docker
       env: # the checkout belongs to another user
         GIT_CONFIG_COUNT: 1
@@ -21,4 +21,5 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # earlier releases and the version come from git history
+      - uses: ./.github/actions/languages
       - run: .ci/run

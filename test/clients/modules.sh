@@ -17,16 +17,20 @@ schemas-js) list=schemas/package.json ;;
 	;;
 esac
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman/$1-$(cksum <"$list" | cut -d' ' -f1)
+if [[ $list == */requirements.txt ]]; then
+	../require.sh python3
+	dir+=-$(python3 -c 'import sys; print(sys.implementation.cache_tag)') # wheels are built for one version
+fi
 if [ ! -d "$dir" ]; then
 	mkdir -p "$(dirname "$dir")"
 	part=$(mktemp -d "$dir.XXXXXX")
 	trap 'rm -rf "$part"' EXIT
 	if [[ $list == */package.json ]]; then
 		cp "$list" "$part"
-		npm install --prefix "$part" --ignore-scripts --no-audit --no-fund --loglevel error >&2
+		npm install --prefix "$part" --engine-strict --ignore-scripts --no-audit --no-fund --loglevel error >&2
 		mv "$part/node_modules" "$part/modules"
 	else
-		/usr/bin/python3 -m pip install --quiet --no-deps --only-binary :all: --root-user-action ignore --target "$part/modules" -r "$list" >&2
+		python3 -m pip install --quiet --no-deps --only-binary :all: --root-user-action ignore --target "$part/modules" -r "$list" >&2
 	fi
 	[ -d "$dir" ] || mv "$part/modules" "$dir" # another run may have finished first
 fi

@@ -68,7 +68,7 @@ func compiled(program string, jars func() (string, error)) func() (string, error
 		}
 		out := filepath.Join(classes, program+"-"+filepath.Base(dir))
 		path := out + ":" + filepath.Join(dir, "*")
-		args := []string{"-proc:none", "-cp", path, "-d", out}
+		args := []string{"--release", "25", "-proc:none", "-cp", path, "-d", out}
 		for _, flag := range smallJVM {
 			args = append(args, "-J"+flag)
 		}
@@ -113,17 +113,18 @@ func agentCommand(client string) (*exec.Cmd, error) {
 		}
 		return cmd
 	}
-	python := func(modules, file string) *exec.Cmd {
-		return command("PYTHONPATH="+modules, "/usr/bin/python3", filepath.Join("python", file))
+	// The subjects of these tests are Debian's old clients, which are packaged for its Python.
+	debianPython := func(file string) *exec.Cmd {
+		return command("PYTHONPATH=", "/usr/bin/python3", filepath.Join("python", file))
 	}
 	switch client {
 	case "python-kafka":
-		return python("", "python_kafka.py"), nil
+		return debianPython("python_kafka.py"), nil
 	case "confluent-python":
-		return python("", "confluent.py"), nil
+		return debianPython("confluent.py"), nil
 	case "aiokafka":
 		modules, err := pythonModules()
-		return python(modules, "aio_kafka.py"), err
+		return command("PYTHONPATH="+modules, "python3", filepath.Join("python", "aio_kafka.py")), err
 	case "kafkajs":
 		modules, err := jsModules()
 		return command("NODE_PATH="+modules, "node", filepath.Join("js", "kafka.js")), err

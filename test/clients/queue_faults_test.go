@@ -25,7 +25,7 @@ func eachJobWorker(t *testing.T, test func(t *testing.T, command ...string)) {
 	t.Run("python", func(t *testing.T) {
 		script, err := filepath.Abs("python/job_worker.py")
 		check(t, err)
-		test(t, "env", "PYTHONPATH="+need(t, schemaModules), "/usr/bin/python3", script)
+		test(t, "env", "PYTHONPATH="+need(t, schemaModules), "python3", script)
 	})
 }
 

@@ -92,7 +92,7 @@ func TestRegistryClients(t *testing.T) {
 	// The first writer's text is what the registry serves. That of confluent-go would move the map of
 	// order.proto before the nested message, and clients disagree on whether an index counts maps.
 	clients := []serdeClient{
-		serdeProgram("confluent-python", c.HTTP[0], python, "/usr/bin/python3", "schemas/serde.py"),
+		serdeProgram("confluent-python", c.HTTP[0], python, "python3", "schemas/serde.py"),
 		serdeProgram("confluent-go", gateway, nil, goProgram, "confluent"),
 		serdeProgram("confluent-js", c.HTTP[1], js, "node", "schemas/serde.js", "confluent"),
 		serdeProgram("kafkajs", c.HTTP[2], js, "node", "schemas/serde.js", "kafkajs"),

@@ -26,7 +26,7 @@ func TestSchemas(t *testing.T) {
 			for _, topic := range []string{"avro", "protobuf", "json"} {
 				check(t, c.create(ctx, topic, 1))
 			}
-			cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", harness.Binary(t, "raftsman"), c.Kafka[0], registry(t, c))
+			cmd := exec.CommandContext(ctx, "python3", "schemas/exchange.py", harness.Binary(t, "raftsman"), c.Kafka[0], registry(t, c))
 			cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
 			if said, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, said)

@@ -94,7 +94,7 @@ func TestShareConsumers(t *testing.T) {
 	}
 	const common, poison = "ACCEPT:1 REJECT:1 RELEASE:1 RELEASE:2 ", "poison:1 poison:2 poison:3 poison:4 poison:5"
 	c.eachRoute(t, "java", false, work(common+"RENEW:1 RENEW:1 "+poison, java(classPath, "ShareWorker")...))
-	c.eachRoute(t, "python", true, work(common+poison, "/usr/bin/python3", "python/share_worker.py"))
+	c.eachRoute(t, "python", true, work(common+poison, "python3", "python/share_worker.py"))
 	c.eachRoute(t, "tools", false, func(t *testing.T, brokers, name string) {
 		c.fillQueue(t, name, "one", "two", "three")
 		useShareGroups(startTools(t, []string{brokers}), name)

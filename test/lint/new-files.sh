@@ -58,7 +58,7 @@ only_new() {
 }
 
 types_js() {
-	only_new npx --yes --loglevel error --package typescript@5.9.3 tsc --allowJs --checkJs --strict --noEmit --pretty false \
+	only_new npx --yes --loglevel error --package typescript@7.1.2 tsc --allowJs --checkJs --strict --noEmit --pretty false \
 		--target es2022 --module es2022 --moduleResolution bundler "$@"
 }
 
@@ -66,7 +66,7 @@ lint_java() {
 	local jars flink registry avro
 	jars=$(test/clients/java/jars.sh) && flink=$(test/clients/java/jars.sh flink) && registry=$(test/clients/java/jars.sh registry) &&
 		avro=$(test/clients/java/jars.sh avro) || return
-	javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*:$registry/*:$avro/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
+	javac --release 25 -proc:none -Xlint:all,-path,-classfile -Werror -cp "$jars/*:$flink/*:$registry/*:$avro/*" -sourcepath "$(dirname "$@" | paste -sd:)" -implicit:none -d "$work" "$@"
 }
 
 failed=()

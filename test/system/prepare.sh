@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the system tests need and starts a Docker daemon if none answers.
+# Java, Maven, Python and Node.js must be on the PATH: see test/require.sh.
 # Arguments name further Debian packages.
 # Fails if something is missing: a skipped test proves nothing.
 set -euo pipefail
@@ -49,6 +50,7 @@ fetch_clients() (
 )
 
 [ "$(id -u)" = 0 ] || fail "must run as root: it installs packages and starts containers"
+"$(dirname "$0")/../require.sh" javac mvn python3 node
 missing=()
 command -v kcat >/dev/null || missing+=(kcat)
 command -v etcdctl >/dev/null || missing+=(etcd-client)
@@ -65,16 +67,13 @@ command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-she
 command -v rpm >/dev/null || missing+=(rpm)
 command -v docker-compose >/dev/null || missing+=(docker-compose)
 command -v gcc >/dev/null || missing+=(gcc libc6-dev)
-command -v javac >/dev/null || missing+=(default-jdk-headless)
-command -v mvn >/dev/null || missing+=(maven)
-command -v npm >/dev/null || missing+=(nodejs npm)
 { command -v promtool && command -v prometheus; } >/dev/null || missing+=(prometheus)
 if ! docker_answers; then
 	# A docker on the PATH may be only a client.
 	{ command -v docker && command -v dockerd; } >/dev/null || missing+=(docker.io)
 	command -v iptables >/dev/null || missing+=(iptables)
 fi
-for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-pip python3-snappy python3-zstandard rsyslog rsyslog-kafka "$@"; do
+for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard rsyslog rsyslog-kafka "$@"; do
 	dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || missing+=("$package")
 done
 [ ${#missing[@]} = 0 ] || install_packages "${missing[@]}"

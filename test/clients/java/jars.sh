@@ -23,12 +23,12 @@ if [ ! -d "$dir" ]; then
 fi
 if [ ! -d "$dir" ]; then
 	if ! command -v mvn >/dev/null; then
-		echo "jars.sh: Maven is missing; install it, or run test/system/prepare.sh" >&2
+		echo "jars.sh: Maven is missing: put Maven 3.10 and Java 25 on the PATH" >&2
 		exit 1
 	fi
 	rm -rf "$dir.part"
 	MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" mvn -q -B -f "$here/pom.xml" -P "$set" \
-		org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies -DoutputDirectory="$dir.part" >&2
+		enforcer:enforce dependency:copy-dependencies -DoutputDirectory="$dir.part" >&2
 	mv "$dir.part" "$dir"
 fi
 echo "$dir"

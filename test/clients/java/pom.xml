@@ -5,19 +5,35 @@
   <artifactId>test-jars</artifactId>
   <version>1</version>
   <properties>
+    <maven.compiler.release>25</maven.compiler.release>
     <kafka>4.4.0</kafka>
-    <kafka3>3.9.1</kafka3>
-    <connect>4.3.1</connect>
-    <flink>2.2.1</flink>
+    <kafka3>3.9.2</kafka3> <!-- the old client is the subject of its tests -->
+    <connect>4.3.1</connect> <!-- the latest release of connect-file -->
+    <flink>2.2.1</flink> <!-- the latest that has a Kafka connector -->
     <flink-kafka>5.0.0-2.2</flink-kafka>
-    <flink-registry>2.2.0</flink-registry>
-    <debezium>3.7.1.Final</debezium>
-    <avro>1.12.1</avro>
+    <flink-registry>2.3.0</flink-registry>
+    <debezium>3.8.0.Final</debezium>
+    <avro>1.12.2</avro>
   </properties>
   <dependencies>
-    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
-    <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>2.11.0</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.20</version></dependency>
+    <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>2.15.0</version></dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version></plugin>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <configuration>
+          <rules>
+            <requireJavaVersion><version>${maven.compiler.release}</version></requireJavaVersion>
+            <requireMavenVersion><version>3.10</version></requireMavenVersion>
+          </rules>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
   <profiles>
     <profile>
       <id>kafka</id>
