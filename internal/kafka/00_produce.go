@@ -386,10 +386,10 @@ func (op *produceOp) encodePartition(e *encoder, hints *hints, index int32, p *p
 		e.count(len(res.Records))
 		for i := range res.Records {
 			e.i32(res.Records[i].Index)
-			e.nullableStr(&res.Records[i].Message)
+			e.message(&res.Records[i].Message)
 			e.noTags()
 		}
-		e.nullableStr(messageOf(res.Err))
+		e.message(messageOf(res.Err))
 	}
 	if v >= 10 && movedLeader(code) {
 		if hint := hints.leader(p.topic, index, code); hint != noHint {

@@ -56,9 +56,26 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 				rr.Configs = append(rr.Configs, describeConfig(&entries[j], req))
 			}
 		}
+		if err := checkValueLengths(rr.Configs); err != nil {
+			rr.ErrorCode, rr.ErrorMessage, rr.Configs = codeOf(err), messageOf(err), nil
+		}
 		resp.Resources = append(resp.Resources, rr)
 	}
 	return resp
+}
+
+// checkValueLengths refuses a value that no response can hold. It was stored by hand, or up to release 0.5.0.
+func checkValueLengths(configs []kmsg.DescribeConfigsResponseResourceConfig) error {
+	for _, c := range configs {
+		values := []*string{c.Value}
+		for _, synonym := range c.ConfigSynonyms {
+			values = append(values, synonym.Value)
+		}
+		if slices.ContainsFunc(values, func(v *string) bool { return v != nil && len(*v) > MaxString }) {
+			return Errorf(kerr.InvalidConfig, "the value of %s exceeds the Kafka protocol's limit of %d bytes: set a shorter one, or delete it", c.Name, MaxString)
+		}
+	}
+	return nil
 }
 
 func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {

@@ -131,10 +131,14 @@ func (x *exchange) reply(resp kmsg.Response) {
 	}
 	x.dismissIfUnserved(resp)
 	head := x.begin()
-	*head = resp.AppendTo(*head)
-	if x.overflows(len(*head)) {
-		x.conn.srv.unexpected(x, "", errResponseMemory)
-		x.conn.abort(errResponseMemory)
+	var err error
+	*head, err = appendResponse(*head, resp)
+	if err == nil && x.overflows(len(*head)) {
+		err = errResponseMemory
+	}
+	if err != nil {
+		x.conn.srv.unexpected(x, "", err)
+		x.conn.abort(err)
 		x.silence()
 		return
 	}

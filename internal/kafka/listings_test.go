@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 type longListing struct{ *memBackend }
 
 func (longListing) ListGroups(_ GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
-	done([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 2_000_000)}}, nil)
+	done(slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 20_000)}}, 100), nil)
 }
 
 func TestLargeListingsDoNotPileUp(t *testing.T) {
@@ -26,7 +27,7 @@ func TestLargeListingsDoNotPileUp(t *testing.T) {
 		c.closed()
 	}
 	r.srv.outgoing.add(-40 << 20)
-	if resp := ask[*kmsg.ListGroupsResponse](r.dial(), kmsg.NewPtrListGroupsRequest(), 4); len(resp.Groups) != 1 {
+	if resp := ask[*kmsg.ListGroupsResponse](r.dial(), kmsg.NewPtrListGroupsRequest(), 4); len(resp.Groups) != 100 {
 		t.Errorf("with free memory, %d groups are listed", len(resp.Groups))
 	}
 }

@@ -114,10 +114,10 @@ func parseVersions(s string) (minVer, maxVer int16) {
 }
 
 // checkShape walks a request's body. It returns an error when a length or
-// count in it is not borne out by the bytes that follow. Bytes after the end
-// are allowed, as Kafka allows them.
+// count in it is not borne out by the bytes that follow, or a string exceeds MaxString.
+// Bytes after the end are allowed, as Kafka allows them.
 func checkShape(fields []field, body []byte, version int16, flexible bool) error {
-	w := walker{src: body, version: version, flexible: flexible, most: maxElements}
+	w := walker{src: body, version: version, flexible: flexible, most: maxElements, request: true}
 	w.structure(fields)
 	return w.err
 }
@@ -129,7 +129,8 @@ type walker struct {
 	version  int16
 	flexible bool
 	elements int
-	most     int // elements
+	most     int  // elements
+	request  bool // strings are bounded; the error messages in a response of 0.5.0 are not
 	err      error
 }
 
@@ -204,7 +205,11 @@ func (w *walker) one(f *field) {
 	case 'n':
 		w.skip(f.size)
 	case 's':
-		w.skip(w.length(false))
+		n := w.length(false)
+		if w.request && n > MaxString {
+			w.fail(ErrLongString)
+		}
+		w.skip(n)
 	case 'y':
 		w.skip(w.length(true))
 	case '{':

@@ -81,6 +81,9 @@ func TestShapeRefusesFalseCounts(t *testing.T) {
 	count := binary.BigEndian.AppendUint32(nil, 1<<30)
 	huge := append(count, make([]byte, 100)...)
 	many := append(binary.BigEndian.AppendUint32(nil, maxElements+1), make([]byte, 6*(maxElements+2))...)
+	withString := func(n int) []byte {
+		return append(binary.AppendUvarint([]byte{2}, uint64(n+1)), make([]byte, n+7)...)
+	}
 	for _, c := range []struct {
 		name     string
 		body     []byte
@@ -92,6 +95,8 @@ func TestShapeRefusesFalseCounts(t *testing.T) {
 		{"four billion tags", []byte{1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f}, true, errTruncated},
 		{"tag past the end", []byte{1, 0, 0, 0, 0, 1, 9, 50, 0}, true, errTruncated},
 		{"four billion tags in a known tag", append([]byte{1, 0, 0, 0, 0, 1, 1, 17}, append(make([]byte, 12), 0xff, 0xff, 0xff, 0xff, 0x0f)...), true, errTruncated},
+		{"longest string", withString(MaxString), true, nil},
+		{"longer string", withString(MaxString + 1), true, ErrLongString},
 		{"empty", []byte{1, 0, 0, 0, 0, 0}, true, nil},
 		{"null array", []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, false, nil},
 		{"bytes after the end", []byte{1, 0, 0, 0, 0, 0, 9, 9}, true, nil},

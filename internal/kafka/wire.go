@@ -3,7 +3,7 @@ package kafka
 import "github.com/twmb/franz-go/pkg/kbin"
 
 // encoder appends Kafka primitives for the responses that are written by
-// hand.
+// hand. Its strings must not exceed MaxString.
 type encoder struct {
 	b        []byte
 	flexible bool
@@ -91,8 +91,11 @@ func (e *encoder) brokers(nodes []Broker) {
 // failure writes an error code and its message.
 func (e *encoder) failure(err error) {
 	e.i16(codeOf(err))
-	e.nullableStr(messageOf(err))
+	e.message(messageOf(err))
 }
+
+// message writes an error message, which may be too long.
+func (e *encoder) message(v *string) { e.nullableStr(shortened(v)) }
 
 func rackOf(b Broker) *string {
 	if b.Rack == "" {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -218,6 +219,9 @@ func advertise(p *problems, flag, value string) {
 		return
 	}
 	host, _, _ := net.SplitHostPort(value)
+	if len(host) > kafka.MaxString {
+		p.add(flag, value[:20]+"...", "use a host of at most %d bytes", kafka.MaxString)
+	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		p.add(flag, value, "clients can't connect to it; use an address that they reach, or auto")
 	}
@@ -262,6 +266,9 @@ func (c *Config) validateRaft(p *problems) {
 	}
 	if c.RaftStore != RaftStoreWAL && c.RaftStore != RaftStoreBoltDB {
 		p.add("--raft-store", c.RaftStore, "use %s or %s", RaftStoreWAL, RaftStoreBoltDB)
+	}
+	if len(c.Rack) > kafka.MaxString {
+		p.add("--rack", c.Rack[:20]+"...", "use at most %d bytes", kafka.MaxString)
 	}
 	if c.ReplicaSelector != ReadLeader && c.ReplicaSelector != ReadRack {
 		p.add("--replica-selector", c.ReplicaSelector, "use %s or %s", ReadLeader, ReadRack)

@@ -114,9 +114,9 @@ func memberTombstones(group, id string) []Record {
 }
 
 func consumerKey(kind int16, group string, names ...string) []byte {
-	key := kbin.AppendString(kbin.AppendInt16(nil, kind), group)
+	key := kbin.AppendString(kbin.AppendInt16(nil, kind), storable(group))
 	for _, name := range names {
-		key = kbin.AppendString(key, name)
+		key = kbin.AppendString(key, storable(name))
 	}
 	return key
 }
@@ -142,14 +142,14 @@ func (p *pattern) value() []byte {
 }
 
 func (x *consumer) memberValue() []byte {
-	b := kbin.AppendCompactNullableString(newValue(), orNull(x.instance))
-	b = kbin.AppendCompactNullableString(b, orNull(x.rack))
-	b = kbin.AppendCompactString(b, x.client.ID)
-	b = kbin.AppendCompactString(b, x.client.Host)
+	b := appendOptional(newValue(), x.instance)
+	b = appendOptional(b, x.rack)
+	b = appendString(b, x.client.ID)
+	b = appendString(b, x.client.Host)
 	b = appendStrings(b, x.subscription.names)
-	b = kbin.AppendCompactString(b, x.subscription.regex())
+	b = appendString(b, x.subscription.regex())
 	b = kbin.AppendInt32(b, int32(x.rebalanceTimeout.Milliseconds()))
-	b = kbin.AppendCompactNullableString(b, orNull(x.assignor))
+	b = appendOptional(b, x.assignor)
 	if x.classic == nil {
 		return endStruct(b)
 	}
@@ -157,7 +157,7 @@ func (x *consumer) memberValue() []byte {
 	classic := kbin.AppendInt32([]byte{present}, int32(x.classic.sessionTimeout.Milliseconds()))
 	classic = kbin.AppendCompactArrayLen(classic, len(x.classic.protocols))
 	for _, p := range x.classic.protocols {
-		classic = endStruct(kbin.AppendCompactBytes(kbin.AppendCompactString(classic, p.name), p.metadata))
+		classic = endStruct(kbin.AppendCompactBytes(appendString(classic, p.name), p.metadata))
 	}
 	return endTagged(b, endStruct(classic))
 }
@@ -195,10 +195,17 @@ func appendInt32s(b []byte, list []int32) []byte {
 	return b
 }
 
+func appendString(b []byte, s string) []byte { return kbin.AppendCompactString(b, storable(s)) }
+
+// appendOptional appends null for an empty string.
+func appendOptional(b []byte, s string) []byte {
+	return kbin.AppendCompactNullableString(b, orNull(storable(s)))
+}
+
 func appendStrings(b []byte, list []string) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(list))
 	for _, s := range list {
-		b = kbin.AppendCompactString(b, s)
+		b = appendString(b, s)
 	}
 	return b
 }

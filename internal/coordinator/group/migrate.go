@@ -121,7 +121,7 @@ func (m *Machine) downgrade(g *group) {
 	members := c.sorted()
 	value := m.classicValue(g, members)
 	g.out.converting = true
-	m.write(g, []Record{{groupKey(g.name), value.AppendTo(nil)}}, func(err error) {
+	m.write(g, []Record{{groupKey(g.name), encoded(value.AppendTo(nil))}}, func(err error) {
 		if g.out.converting = false; m.resigned {
 			return
 		}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -25,6 +26,24 @@ const (
 	newestGroupValue  = 4
 )
 
+// Requests are refused if their strings do not fit into a record (maxName). storable and encoded stop
+// one that was overlooked: kbin would leave it out, and kmsg's nil would be stored as a tombstone.
+const bugLongString = "BUG: a string is too long for a record of a group"
+
+func storable(s string) string {
+	if len(s) > math.MaxInt16 {
+		panic(bugLongString)
+	}
+	return s
+}
+
+func encoded(b []byte) []byte {
+	if b == nil {
+		panic(bugLongString)
+	}
+	return b
+}
+
 // writeMetadata sends the group's generation to the log, with the assignments
 // that assignment tells.
 func (m *Machine) writeMetadata(g *group, assignment func(*member) []byte, done func(err error)) {
@@ -34,7 +53,7 @@ func (m *Machine) writeMetadata(g *group, assignment func(*member) []byte, done 
 
 func groupKey(name string) []byte {
 	k := kmsg.GroupMetadataKey{Version: keyGroup, Group: name}
-	return k.AppendTo(make([]byte, 0, 4+len(name)))
+	return encoded(k.AppendTo(make([]byte, 0, 4+len(name))))
 }
 
 // record encodes the group's generation.
@@ -58,7 +77,7 @@ func (g *group) record(assignment func(*member) []byte) []byte {
 		one.Subscription, one.Assignment = x.metadata(*g.protocol), assignment(x)
 		size += 32 + 2*len(x.id) + len(x.client.ID) + len(x.client.Host) + len(one.Subscription) + len(one.Assignment)
 	}
-	return v.AppendTo(make([]byte, 0, size))
+	return encoded(v.AppendTo(make([]byte, 0, size)))
 }
 
 // records encodes many records into few allocations.
@@ -74,7 +93,7 @@ func (b *records) grow(n, size int) {
 
 func (b *records) tombstone(group, topic string, partition int32) {
 	k := kmsg.OffsetCommitKey{Version: keyOffset, Group: group, Topic: topic, Partition: partition}
-	b.buf = k.AppendTo(b.buf)
+	b.buf = encoded(k.AppendTo(b.buf))
 	b.ends = append(b.ends, len(b.buf), len(b.buf))
 }
 
@@ -90,7 +109,7 @@ func (b *records) offset(group, topic string, partition int32, c *committed) {
 	case c.topicID != [16]byte{}:
 		v.Version = valueOffsetTopicID
 	}
-	b.buf = v.AppendTo(b.buf)
+	b.buf = encoded(v.AppendTo(b.buf))
 	b.ends[len(b.ends)-1] = len(b.buf)
 }
 

@@ -52,8 +52,8 @@ func (s *shareGroup) takeUnsaved() (all []Record) {
 		add(s.ledger.value(), keyShareLedger)
 	}
 	each(memberRecord, keyShareMember, func(x *shareMember) []byte {
-		b := kbin.AppendCompactNullableString(newValue(), orNull(x.rack))
-		return appendStrings(kbin.AppendCompactString(kbin.AppendCompactString(b, x.client.ID), x.client.Host), x.names)
+		b := appendOptional(newValue(), x.rack)
+		return appendStrings(appendString(appendString(b, x.client.ID), x.client.Host), x.names)
 	})
 	each(targetRecord, keyShareTarget, func(x *shareMember) []byte { return appendPartitions(newValue(), x.target, nil) })
 	if s.newEpoch {
@@ -88,7 +88,7 @@ func (l *ledger) value() []byte {
 				packed[i]++
 			}
 		}
-		head := slices.Clip(kbin.AppendCompactString(id[:], t.name))
+		head := slices.Clip(appendString(id[:], t.name))
 		own = kbin.AppendCompactBytes(append(own, head...), packed)
 		for status, list := range indexes {
 			if len(list) > 0 && slotStatus(status) == deleting {

@@ -78,5 +78,5 @@ func (t *Topics) classicAssignment(s partitionSet, subscription []byte) []byte {
 			a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: topic.Name, Partitions: indexes})
 		}
 	}
-	return a.AppendTo(nil)
+	return encoded(a.AppendTo(nil))
 }

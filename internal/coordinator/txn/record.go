@@ -28,7 +28,7 @@ const MaxID = math.MaxInt16
 // Key encodes the key of an id's records.
 func Key(id string) []byte {
 	k := kmsg.TxnMetadataKey{TransactionalID: id}
-	return k.AppendTo(nil)
+	return encoded(k.AppendTo(nil))
 }
 
 // Value encodes the state.
@@ -52,7 +52,16 @@ func (s State) Value() []byte {
 	if s.Vetoed {
 		v.UnknownTags.Set(tagVetoed, []byte{1})
 	}
-	return v.AppendTo(nil)
+	return encoded(v.AppendTo(nil))
+}
+
+// encoded stops the nil that kmsg returns for a string that is too long, which would be stored as a
+// tombstone. Ids are checked against MaxID, and topics exist.
+func encoded(b []byte) []byte {
+	if b == nil {
+		panic("BUG: a string is too long for a record of a transaction")
+	}
+	return b
 }
 
 // Decode reads a record that Key and Value have made. A tombstone gives Unknown.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -135,6 +136,9 @@ func (c *inside) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	stop := context.AfterFunc(ctx, c.close)
 	defer stop()
 	c.buf = encode(ctx, c.buf[:0], req)
+	if c.buf == nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, kafka.ErrLongString)
+	}
 	if _, err := c.nc.Write(c.buf); err != nil {
 		return nil, unsentError{c.failed(ctx, err)}
 	}

@@ -128,6 +128,9 @@ func (g *Gateway) guarded(ctx context.Context, req connect.AnyRequest, next conn
 	if !ours(name) {
 		return next(ctx, req)
 	}
+	if err := checkLengths(req.Any()); err != nil {
+		return nil, err
+	}
 	if err := g.authorize(ctx, name, req.Any()); err != nil {
 		return nil, err
 	}
@@ -175,6 +178,9 @@ func (g *Gateway) stillAllowed(ctx context.Context, name string, request any) er
 
 func (s *guardedStream) Receive(msg any) error {
 	if err := s.StreamingHandlerConn.Receive(msg); err != nil {
+		return err
+	}
+	if err := checkLengths(msg); err != nil {
 		return err
 	}
 	s.request = msg

@@ -36,7 +36,8 @@ func (g *Gateway) trace(ctx context.Context, req *connect.Request[v1.ProduceRequ
 	}
 }
 
-// encode encodes a request to the own Kafka server; a Produce with its span.
+// encode encodes a request to the own Kafka server; a Produce with its span. It returns nil if a
+// string exceeds kafka.MaxString.
 func encode(ctx context.Context, b []byte, req kmsg.Request) []byte {
 	const clientID = "http"
 	if span := trace.SpanContextFromContext(ctx); span.IsValid() {

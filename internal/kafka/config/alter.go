@@ -3,9 +3,13 @@ package config
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
+
+// maxValue bounds the bytes of a value, so that DescribeConfigs can return it.
+const maxValue = math.MaxInt16
 
 // OpKind is what an operation does, numbered as in IncrementalAlterConfigs
 // (KIP-339).
@@ -144,6 +148,9 @@ func (c Change) apply(set map[string]string, find func(string) (*Def, bool), res
 				now = inherited(op.Name)
 			}
 			next[op.Name] = strings.Join(edited(Items(now), Items(op.Value), op.Kind), ",")
+		}
+		if size := len(next[op.Name]); size > maxValue {
+			return nil, invalid("The value of %s would have %d bytes; at most %d are allowed.", op.Name, size, maxValue)
 		}
 	}
 	return next, nil

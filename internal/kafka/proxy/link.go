@@ -77,6 +77,9 @@ func (g *Gateway) dialFor(client *kafka.ForwardClient, node int32, addr string) 
 // send queues a request, or fails if the link is over: done is not called then. It
 // never blocks: what is queued is bounded by what the client may have pending.
 func (l *link) send(f *flight) error {
+	if f.frame[0] == nil {
+		return kafka.ErrLongString
+	}
 	l.mu.Lock()
 	if err := l.err; err != nil {
 		l.mu.Unlock()

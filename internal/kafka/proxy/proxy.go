@@ -226,7 +226,7 @@ func decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 	return resp, kafka.DecodeAnswer(resp, bytes.Clone(body)) // any response may have tagged fields
 }
 
-// newFlight encodes a request whose answer comes with done.
+// newFlight encodes a request whose answer comes with done. A link refuses to send one that kmsg cannot encode.
 func newFlight(req kmsg.Request, clientID string) *flight {
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 0)
 	return &flight{frame: [][]byte{frame}, flexible: req.IsFlexible() && req.Key() != 18}
