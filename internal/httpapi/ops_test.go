@@ -213,7 +213,7 @@ func TestBadOperations(t *testing.T) {
 		{``, 400, "is invalid"},
 		{`null`, 400, "kind"},
 		{`[]`, 400, "is invalid"},
-		{`{"kind":"drain","node":2} {}`, 400, "something follows"},
+		{`{"kind":"drain","node":2} {}`, 400, "not valid JSON"},
 		{`{"kind":"drain","nodes":2}`, 400, `unknown field \"nodes\"`},
 		{`{"kind":"drain","node":2,"state":"done"}`, 400, "unknown field"},
 		{`{"kind":"drain"}`, 400, "the number of a node"},
