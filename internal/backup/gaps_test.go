@@ -159,7 +159,7 @@ func TestOutdatedPlanIsReplaced(t *testing.T) {
 		{time.Hour, 0, 0, 3, "/manifest-", "is resumed"},
 		{time.Hour, 1, 0, 3, "/manifest-", "is resumed"},
 		{time.Hour, 3, 3, 4, "/parts/", "starts at offset 3 now"},
-		{24 * time.Hour, 0, 0, 4, "/manifest-", "more than 12 hours"},
+		{24 * time.Hour, 0, 0, 4, "/manifest-", "more than 12h ago"},
 	} {
 		topic, place, now, said := fmt.Sprint("t", i), tempPlace(t), time.Now(), ""
 		opts := CreateOptions{Topics: []string{topic}, NoGroups: true, Now: func() time.Time { return now }, Work: Work{Note: func(s string) { said += s }}}

@@ -39,7 +39,7 @@ func TestWrongSettings(t *testing.T) {
 		{"no YAML", "", "rack: a\nb: c: d\n", "", []string{"--config", "line 2"}},
 		{"a list", "", "- a\n", "", []string{"line 1", "key: value"}},
 		{"two documents", "", "rack: a\n---\nrack: b\n", "", []string{"one YAML document"}},
-		{"text after a comment", "", "words\n# a comment\nmore words\n", "", []string{"yaml: line 2"}},
+		{"text after a comment", "", "words\n# a comment\nmore words\n", "", []string{"yaml: line 3"}},
 		{"binary", "", "\x00\x01\x02", "", []string{"--config"}},
 		// The environment.
 		{"unknown variable", "", "", "RAFTSMAN_ETCD_ENDPOINT=x", []string{"RAFTSMAN_ETCD_ENDPOINT:", "did you mean RAFTSMAN_ETCD_ENDPOINTS?"}},
