@@ -27,6 +27,7 @@ func (e embeddedUpgrade) writeAccess() {
 	e.retry("acl", "create", "--deny", "User:*", "--topic", "lines-denied", "--operation", "all")
 	e.retry("quota", "set", "--user", "alice", "--producer-byte-rate", "1000000")
 	e.retry("quota", "set", "--client-id", "batch/1", "--consumer-byte-rate", "2000000")
+	e.writeTokens()
 }
 
 // checkAccess checks that the cluster lists and enforces what writeAccess has created.
@@ -34,10 +35,16 @@ func (e embeddedUpgrade) checkAccess(when string) {
 	e.t.Helper()
 	e.awaitNodes("three secured nodes "+when, 3, enforces)
 	e.checkListed(when, "user", []string{"user"}, "[admin]", "[alice]")
-	e.checkListed(when, "acl", []string{"permission", "principal", "host", "operation", "resource_type", "pattern", "resource_name"},
+	acls := []string{
 		"[allow User:CN=billing 127.0.0.0/8 read topic prefixed line]",
 		"[allow User:alice 127.0.0.0/8 read topic prefixed line]",
-		"[deny User:* * all topic literal lines-denied]")
+		"[deny User:* * all topic literal lines-denied]",
+	}
+	if e.signOn != nil {
+		acls = append(acls, groupACLs...)
+		slices.Sort(acls)
+	}
+	e.checkListed(when, "acl", []string{"permission", "principal", "host", "operation", "resource_type", "pattern", "resource_name"}, acls...)
 	e.checkListed(when, "quota", []string{"user", "client_id", "limits"},
 		"[<nil> batch/1 map[consumer_byte_rate:2e+06]]",
 		"[alice <nil> map[producer_byte_rate:1e+06]]")
@@ -46,6 +53,7 @@ func (e embeddedUpgrade) checkAccess(when string) {
 		e.checkEnforced(alice.Mechanism+" "+when, alice, e.Kafka)
 	}
 	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"), e.Kafka)
+	e.checkTokens(when, 1, 2, 3)
 }
 
 // checkIssuing checks that the release's CA still signs certificates that the nodes accept.
@@ -62,13 +70,17 @@ func (e embeddedUpgrade) checkSecurityBackup() {
 	dir, key := filepath.Join(e.Dir, "backup"), filepath.Join(e.Dir, "backup.key")
 	e.admin("backup", "keygen", key)
 	e.retry("backup", "create", dir, "--key-file", key, "--security")
-	restored := embeddedUpgrade{newSite(e.t, 1), true}
+	restored := embeddedUpgrade{site: newSite(e.t, 1), secured: true}
 	restored.Node(1).Name = "restored"
 	restored.admin("backup", "restore-security", dir, "--key-file", key, "--data-dir", restored.data(1))
+	restored.serve[0] = append(restored.serve[0], e.signOn.flags()...)
 	restored.up(1, append(loopbackDiscovery(e.t), "--bootstrap", "--secure", "--super-users", "User:admin;User:restore-admin")...)
 	restored.retry("backup", "restore", dir, "--key-file", key, "--replication-factor", "1")
 	for _, client := range []string{"alice", "billing"} {
 		restored.checkEnforced(client+" in a restored cluster", e.clientProfile(client), restored.Kafka)
+	}
+	if e.signOn != nil {
+		restored.checkEnforced("a group in a restored cluster", e.tokenProfile(reader), restored.Kafka)
 	}
 	restored.Node(1).MustKill()
 }

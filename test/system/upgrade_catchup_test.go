@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// testCatchUpAcrossVersions has bin/raftsman install snapshots from leaders that run the
+// testCatchUpAcrossVersions has bin/raftsman install snapshots from leaders that run the previous
 // release, and the release install snapshots from leaders that run bin/raftsman.
 func testCatchUpAcrossVersions(t *testing.T, r releasedBinary) {
 	t.Parallel()
@@ -50,6 +50,7 @@ func (u *upgrade) catchUp(id int, receiver, sender string) {
 	u.trim(u.want.logs[trimmedLog].end - 25)
 	u.writeLevel6()
 	u.writeRetries()
+	u.writeSchemas(sender)
 	if u.hasLevel6() {
 		u.evictUploaded()
 	}

@@ -28,6 +28,7 @@ func (u *upgrade) checkIntact(when string) {
 	u.checkTransactions(when)
 	u.checkLevel6(when)
 	u.checkLevel7(when)
+	u.checkLevel8(when)
 	for id := 1; id <= 3; id++ {
 		u.eventually(fmt.Sprintf("%s: metadata on node %d", when, id), func() error { return errors.Join(u.compareTopics(id), u.compareConfigs(id)) })
 		u.checkNoRepairs(id)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
@@ -17,14 +18,18 @@ import (
 type embeddedUpgrade struct {
 	*site
 	secured bool
+	signOn  *signOn // nil unless the nodes take tokens
 }
 
 // testEmbeddedEtcdUpgrade has the release create a cluster with an embedded etcd, secured
 // if it supports that. All nodes are killed and return with bin/raftsman, so that no node
-// of the release can resupply anything. Then one node goes back to the release.
+// of the release can resupply anything.
 func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 	t.Parallel()
-	e := embeddedUpgrade{newSite(t, 3), r.level >= featurelevel.Security}
+	e := embeddedUpgrade{site: newSite(t, 3), secured: r.level >= featurelevel.Security}
+	if r.level >= featurelevel.TokenGroups {
+		e.signOn = startSignOn(t)
+	}
 	e.bootstrap(r.program)
 	e.works("on the release")
 	if e.secured {
@@ -34,17 +39,10 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 	if r.level >= featurelevel.Merges {
 		e.checkSecurityBackup()
 	}
-	want := e.identity()
-	check := func(when string) {
-		t.Helper()
-		e.works(when)
-		if got := e.identity(); got != want {
-			t.Fatalf("%s the cluster has\n%s\nand the release had\n%s", when, got, want)
-		}
-		if e.secured {
-			e.checkAccess(when)
-		}
+	if r.level >= featurelevel.Protection {
+		e.retry("cluster", "config", "set", config.DeleteTopicEnable+"=false")
 	}
+	want := e.identity()
 
 	for _, p := range e.Nodes {
 		p.MustKill()
@@ -55,20 +53,23 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 		e.launch(id)
 		if id == 1 && e.secured { // etcd has no quorum yet, so the node depends on its own copy
 			e.checkEnforced("one node without etcd", e.clientProfile("alice"), e.Kafka[:1])
+			e.checkTokens("on one node without etcd", 1)
 		}
 	}
 	for id := 1; id <= 3; id++ {
 		e.WaitReady(id)
 	}
-	check("after the upgrade")
+	e.works("after the upgrade")
+	if got := e.identity(); got != want {
+		t.Fatalf("after the upgrade the cluster has\n%s\nand the release had\n%s", got, want)
+	}
 	if e.secured {
+		e.checkAccess("after the upgrade")
 		e.checkIssuing()
 	}
-
-	e.Stop(1)
-	e.serve[0][0] = r.program
-	e.up(1)
-	check("with one node back on the release")
+	if r.level >= featurelevel.Protection {
+		e.checkDeletionDisabled()
+	}
 }
 
 // loopbackDiscovery returns flags that keep discovery on loopback, on a new port.
@@ -83,6 +84,7 @@ func (e embeddedUpgrade) bootstrap(program string) {
 	for i, args := range e.serve {
 		args[0] = program
 		e.serve[i] = append(append(args, discovery...), "--rebuild-damaged=false", "--offsets-topic-partitions", "1")
+		e.serve[i] = append(e.serve[i], e.signOn.flags()...)
 	}
 	scheme, join := "http", []string{"--join", e.HTTP[0]}
 	if e.secured {

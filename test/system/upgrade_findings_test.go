@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/testkit/harness"
@@ -26,22 +25,14 @@ import (
 // The nodes of TestFindingsAcrossVersions.
 const observerNode, faultyNode = 1, 2
 
-// TestFindingsAcrossVersions checks that, in a cluster of a release and bin/raftsman, each reports the other's
-// failing store, halted mirror and blocked dead letters, and stops once they are corrected. The partitions have
-// their only replica on the faulty node, so the observer can learn of the problems only from that.
+// TestFindingsAcrossVersions checks that, in a cluster of the previous release and bin/raftsman, each reports the
+// other's failing store, halted mirror and blocked dead letters, and stops once they are corrected. The partitions
+// have their only replica on the faulty node, so the observer can learn of the problems only from that.
 func TestFindingsAcrossVersions(t *testing.T) {
 	t.Parallel()
-	for _, release := range listReleases(t) {
-		t.Run(release.Commit, func(t *testing.T) {
-			t.Parallel()
-			r := findRelease(t, release)
-			if r.level < featurelevel.Evidence {
-				t.Skip("the release is older than 0.4.0")
-			}
-			t.Run("release-observes", func(t *testing.T) { testFindings(t, r, faultyNode) })
-			t.Run("current-observes", func(t *testing.T) { testFindings(t, r, observerNode) })
-		})
-	}
+	r := findRelease(t, previousRelease(t))
+	t.Run("release-observes", func(t *testing.T) { testFindings(t, r, faultyNode) })
+	t.Run("current-observes", func(t *testing.T) { testFindings(t, r, observerNode) })
 }
 
 // A plantedProblem is what health must say about a fault, and how to end that.

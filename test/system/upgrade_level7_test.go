@@ -9,8 +9,8 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
-// hasLevel7 reports whether the release has signs in the store, switches, back-off, redrives and
-// backups that name their gaps.
+// hasLevel7 reports whether the release has signs in the store, switches, recopies, back-off, redrives
+// and backups that name their gaps.
 func (u *upgrade) hasLevel7() bool { return u.releasedLevel >= featurelevel.Evidence }
 
 // createLevel7 has the release write the state that will be in snapshots.
@@ -19,6 +19,8 @@ func (u *upgrade) createLevel7() {
 	u.createPurged()
 	u.createSwitched()
 	u.switchThereAndBack(u.released)
+	u.createMirror(recopiedLog, "--topics", recopiedLog.topic)
+	u.recopy(u.released)
 	u.writeRetries()
 }
 
@@ -44,6 +46,7 @@ func (u *upgrade) finishLevel7() {
 	u.startPurge()
 	u.finishRetries()
 	u.switchThereAndBack(u.current)
+	u.recopy(u.current)
 }
 
 func (u *upgrade) checkLevel7(when string) {

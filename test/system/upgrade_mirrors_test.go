@@ -38,7 +38,7 @@ const (
 // mirroredGroup commits at the source.
 const mirroredGroup = "at-source"
 
-// startSource starts the cluster that mirrors copy. It stays on the release.
+// startSource starts the cluster that mirrors copy.
 func (u *upgrade) startSource() {
 	u.t.Helper()
 	u.source = &upgrade{released: u.released, want: newStoredState()}
@@ -46,6 +46,16 @@ func (u *upgrade) startSource() {
 		return []string{"--offsets-topic-partitions", "1"}
 	}}.start(u.t)
 	u.source.Node(1).Name = "source"
+}
+
+// upgradeSource restarts the source with bin/raftsman, and raises its feature level.
+func (u *upgrade) upgradeSource() {
+	u.t.Helper()
+	p := u.source.Node(1)
+	u.source.stop(1)
+	p.Args[0] = u.current
+	u.source.Restart(1)
+	u.source.retryCLI(u.current, "cluster", "level", "--raise")
 }
 
 // createMirrors starts a source and both mirrors.
@@ -114,10 +124,11 @@ func (u *upgrade) writeMirrored() {
 	u.want.offsets[groupPartition{mirroredGroup, mirroredLog}] = want
 }
 
-// checkSwitchRefused tries a switch with a release that has mirrors but no switches. The refusal must match
-// a pattern and change no mirror, and the source's next records and offsets must be copied.
-func (u *upgrade) checkSwitchRefused(pattern string) {
+// checkSwitchRefused tries a switch at a feature level that has mirrors but no switches. The refusal must
+// change no mirror, and the source's next records and offsets must be copied.
+func (u *upgrade) checkSwitchRefused() {
 	u.t.Helper()
+	const pattern = "this cluster: .*needs feature level"
 	if !u.hasLevel6() || u.releasedLevel >= featurelevel.Switches {
 		return
 	}

@@ -34,6 +34,7 @@ type upgrade struct {
 	*cluster
 	upgradeTraffic
 	released, current, next string   // programs
+	commands                string   // the program that administers the cluster: the release, while its nodes may run
 	store                   string   // --raft-store
 	tierDir, walDir         string   // --tiered-storage, and --wal-dir of walDirNode
 	source                  *upgrade // what the mirrors copy
@@ -51,7 +52,7 @@ type upgrade struct {
 // that a fetch can address any replica. The small WAL limit forces snapshots.
 func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 	t.Helper()
-	u := &upgrade{released: r.program, releasedLevel: r.level, current: harness.Binary(t, "raftsman"), store: store, began: time.Now()}
+	u := &upgrade{released: r.program, commands: r.program, releasedLevel: r.level, current: harness.Binary(t, "raftsman"), store: store, began: time.Now()}
 	u.tierDir, u.walDir = t.TempDir(), t.TempDir()
 	u.cluster = clusterSpec{nodes: 3, ttl: 10 * time.Second, program: r.program, flags: func(id int) []string {
 		flags := []string{

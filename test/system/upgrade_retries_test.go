@@ -36,17 +36,17 @@ func (u *upgrade) writeRetries() {
 	var name string
 	u.eventually("a share group's failed jobs", func() error {
 		name = "retriers-" + rand.Text()
-		u.retryCLI(u.released, "group", "reset", name, "--share", "--topic", jobsLog.topic, "--to", "start", "--execute")
+		u.retryCLI(u.commands, "group", "reset", name, "--share", "--topic", jobsLog.topic, "--to", "start", "--execute")
 		if err := u.acknowledge(name, map[int64]int8{0: share.Reject}, 1); err != nil {
 			return err
 		}
-		u.retryCLI(u.released, "group", "config", "set", name, config.DeadLetterTopic+"="+lettersTopic, config.DeadLetterCopy+"=true",
+		u.retryCLI(u.commands, "group", "config", "set", name, config.DeadLetterTopic+"="+lettersTopic, config.DeadLetterCopy+"=true",
 			config.ShareBackoff+"="+backoff, config.ShareBackoffMax+"="+backoff)
 		return u.acknowledge(name, map[int64]int8{1: share.Reject, 2: share.Release, 3: share.Accept, 4: share.Reject}, 1)
 	})
 	g := storedRetries{waiting: 1, letters: 2}
 	g.acks = map[int64]int8{0: share.Reject, 1: share.Reject, 2: share.Release, 3: share.Accept, 4: share.Reject}
-	u.want.retries[name] = u.redrive(u.released, name, g, 1, 4)
+	u.want.retries[name] = u.redrive(u.commands, name, g, 1, 4)
 	u.step("jobs are dropped, held back and redriven")
 }
 

@@ -93,8 +93,8 @@ func (u *upgrade) writeShareGroups() {
 			for key, value := range g.configs {
 				args = append(args, key+"="+value)
 			}
-			u.retryCLI(u.released, args...)
-			u.retryCLI(u.released, "group", "reset", name, "--share", "--topic", jobsLog.topic, "--to", "start", "--execute")
+			u.retryCLI(u.commands, args...)
+			u.retryCLI(u.commands, "group", "reset", name, "--share", "--topic", jobsLog.topic, "--to", "start", "--execute")
 			return u.acknowledge(name, firstAcks, 1)
 		})
 		u.want.shareGroups[name] = g

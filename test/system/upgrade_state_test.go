@@ -11,8 +11,8 @@ import (
 )
 
 // storedState is what a cluster must hold. The test derives it from what it sent;
-// only the ids, lastBatches, raftGroups, consumerGroup, generation, sign and the configurations
-// of mirrored topics come from the cluster.
+// only the ids, lastBatches, raftGroups, consumerGroup, generation, sign and the
+// configurations of mirrored topics come from the cluster.
 type storedState struct {
 	topics            map[string]storedTopic
 	absent            []string // topics that were deleted, or that a mirror excludes
@@ -32,6 +32,7 @@ type storedState struct {
 	generation        int64    // of switchedLog
 	purged            [16]byte // the id of purgedLog's topic
 	sign              int64    // the number of the release's last sign
+	schemas           []storedSchemas
 }
 
 type storedTopic struct {

@@ -27,21 +27,23 @@ import (
 //   - Level 4: committed, aborted and open transactions, and a KIP-848 group.
 //   - Level 5: shards and a split.
 //   - Level 6: tiered segments, mirrors, share groups, a merge, --wal-dir, view-changes and encrypted backups.
-//   - Level 7: signs in the store, switches there and back, a mirror's exclusions, back-off, redrives, lost jobs, its
-//     broker settings and a backup with a gap.
+//   - Level 7: signs in the store, switches there and back, a recopy, a mirror's exclusions, back-off, redrives, lost
+//     jobs, its broker settings and a backup with a gap.
+//   - Level 8: schemas, protection against deletion, ACLs for groups and logouts.
 //
-// Four subtests then run. In the first three, every replica must return everything that was written, and any repair is
-// a failure, because it would hide an unreadable format.
+// Only the previous release runs beside the current binary. The clusters of older ones stop for the upgrade. In the
+// first three subtests, every replica must return everything that was written, and any repair is a failure, because it
+// would hide an unreadable format.
 //
-//   - wal: the current binary opens a copy of the data while etcd is down. Under load, the nodes are upgraded, rolled
-//     back and upgraded again. The test raises the feature level, finishes the release's open work, switches and
-//     redrives again, purges a tiered topic, restores the backups, and kills and restarts all nodes.
+//   - wal: the current binary opens a copy of the data while etcd is down. Then the nodes are upgraded: those of the
+//     previous release one by one under load, back and forward again. The test raises the feature level, finishes the
+//     release's open work, switches, recopies and redrives again, purges a tiered topic, restores the backups, and
+//     kills and restarts all nodes.
 //   - boltdb: the current binary opens such a copy with --raft-store boltdb.
-//   - catch-up: each version installs the other's snapshots, and both take part in a split.
-//   - embedded-etcd: all nodes are killed and upgraded, and one is rolled back. The etcd members, CA, logins and ACLs
-//     must survive.
+//   - catch-up, for the previous release: each version installs the other's snapshots, and both take part in a split.
+//   - embedded-etcd: all nodes are killed and upgraded. The etcd members, CA, logins, logouts and ACLs must survive.
 //
-// The test does not cover S3, --seeds, mirrored transactions or ACLs, mirror recopy, the entries that correct a wrong
+// The test does not cover S3, Azure, --seeds, mirrored transactions or ACLs, the entries that correct a wrong
 // clock's stamps, snapshot transfers of internal topics, or the summaries of 512 or more aborted transactions. Nor does
 // it upgrade during a split, merge, switch, CA rotation, replica move or consumer group rebalance.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -50,20 +52,23 @@ func TestUpgradeFromRelease(t *testing.T) {
 		t.Run(release.Commit, func(t *testing.T) {
 			t.Parallel()
 			r := findRelease(t, release)
-			t.Run("wal", func(t *testing.T) { testRollingUpgrade(t, r) })
+			if release == previousRelease(t) {
+				t.Run("wal", func(t *testing.T) { testUpgrade(t, r, (*upgrade).rollThereAndBack) })
+				t.Run("catch-up", func(t *testing.T) { testCatchUpAcrossVersions(t, r) })
+			} else {
+				t.Run("wal", func(t *testing.T) { testUpgrade(t, r, (*upgrade).upgradeStopped) })
+			}
 			t.Run("boltdb", func(t *testing.T) { testBoltDBUpgrade(t, r) })
-			t.Run("catch-up", func(t *testing.T) { testCatchUpAcrossVersions(t, r) })
 			t.Run("embedded-etcd", func(t *testing.T) { testEmbeddedEtcdUpgrade(t, r) })
 		})
 	}
 }
 
-// testRollingUpgrade has the release write the data (upgrade_write_test.go). Under load
-// the nodes then move to bin/raftsman one by one, back to the release and forward again,
-// and the feature level is raised. Finally all nodes are killed and started again. No node
-// may repair data, or refetch it before the raise: that would hide a format that the new binary
-// cannot read (upgrade_repair_test.go).
-func testRollingUpgrade(t *testing.T, r releasedBinary) {
+// testUpgrade has the release write the data (upgrade_write_test.go). replace gets the stopped nodes, and
+// leaves them running bin/raftsman under load. Then the feature level is raised, and finally all nodes are
+// killed and started again. No node may repair data, or refetch it before the raise: that would hide a format
+// that the new binary cannot read (upgrade_repair_test.go).
+func testUpgrade(t *testing.T, r releasedBinary, replace func(*upgrade)) {
 	t.Parallel()
 	u := startUpgrade(t, r, "wal")
 	u.writeWithRelease()
@@ -72,31 +77,57 @@ func testRollingUpgrade(t *testing.T, r releasedBinary) {
 	u.writeLogTail()
 	backup := u.backUpIncrementally(backedUp)
 	gapped := u.backUpWithGap()
+	schemas := u.backUpSchemas()
 	u.checkIntact("on the release")
 	u.checkCopyWithoutEtcd()
 	u.startEtcd()
-	u.startAll()
-	u.startTraffic()
 
-	u.rollForward(r.level, featurelevel.Known, u.current)
-	u.writeWithCurrent()
-	u.checkIntact("after the rolling upgrade")
-	u.roll(u.released)
-	u.checkIntact("back on the release")
-	u.roll(u.current)
-	u.checkSwitchRefused("this cluster: .*needs feature level")
+	replace(u)
+	u.checkSwitchRefused()
 	u.allowMerges()
 	u.raise(r.level, featurelevel.Known, u.released, u.current)
-	u.checkSwitchRefused("the source is too old")
 	u.commitOpenTransactions()
 	u.finishLevel7()
 	u.finishLevel6()
 	u.restoreBackup(backup)
 	u.restoreWithGap(gapped)
+	u.restoreSchemas(schemas)
+	u.checkProtection()
 	u.checkSideBySide()
 	u.mergeAll()
 	u.awaitPurge()
 	u.finishWithKill(featurelevel.Known)
+}
+
+// rollThereAndBack moves the nodes to bin/raftsman one by one, back to the release, and forward again.
+// The mirrors' source stays on the release.
+func (u *upgrade) rollThereAndBack() {
+	u.t.Helper()
+	u.startAll()
+	u.startTraffic()
+	u.rollForward(u.releasedLevel, featurelevel.Known, u.current)
+	u.writeWithCurrent()
+	u.checkIntact("after the rolling upgrade")
+	u.roll(u.released)
+	u.checkIntact("back on the release")
+	u.roll(u.current)
+}
+
+// upgradeStopped starts all nodes with bin/raftsman, and upgrades the mirrors' source too.
+func (u *upgrade) upgradeStopped() {
+	u.t.Helper()
+	if u.source != nil {
+		u.upgradeSource()
+	}
+	u.commands = u.current
+	for _, p := range u.Nodes {
+		p.Args[0] = u.current
+	}
+	u.startAll()
+	u.checkIntact("after the upgrade")
+	u.startTraffic()
+	u.writeWithCurrent()
+	u.checkIntact("at the release's feature level")
 }
 
 // finishWithKill kills and starts all nodes under load, and checks everything for the last time.
@@ -169,6 +200,13 @@ func listReleases(t *testing.T) []releases.Release {
 		t.Fatal(err)
 	}
 	return all
+}
+
+// previousRelease is the only one from which a rolling upgrade is supported.
+func previousRelease(t *testing.T) releases.Release {
+	t.Helper()
+	all := listReleases(t)
+	return all[len(all)-1]
 }
 
 // releasedBinary is the program of a release, and the highest feature level that it supports.

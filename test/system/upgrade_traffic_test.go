@@ -33,8 +33,8 @@ type upgradeTraffic struct {
 
 func (u *upgrade) startTraffic() {
 	u.t.Helper()
-	u.createTopic(u.released, trafficTopic, trafficPartitions, "segment.bytes=65536")
-	u.createTopic(u.released, trafficKcatTopic, 1)
+	u.createTopic(u.commands, trafficTopic, trafficPartitions, "segment.bytes=65536")
+	u.createTopic(u.commands, trafficKcatTopic, 1)
 	u.awaitInSync()
 	u.loads = startLoads(u.t, u.Kafka, trafficTopic, trafficPartitions, append([]kgo.Opt{kgo.ProducerLinger(50 * time.Millisecond)}, upgradeClientOpts...)...)
 	u.kcat = startKcatLoad(u.t, u.Kafka, trafficKcatTopic)

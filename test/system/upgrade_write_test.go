@@ -66,6 +66,9 @@ func (u *upgrade) writeWithRelease() {
 	if u.hasLevel7() {
 		u.createLevel7()
 	}
+	if u.hasLevel8() {
+		u.createLevel8()
+	}
 	u.checkRecords("compaction and retention on the release")
 	u.deleteTopic("deleted")
 	if u.sharded() {
@@ -87,6 +90,9 @@ func (u *upgrade) writeLogTail() {
 		p.Args = append(p.Args, "--wal-size-limit", fmt.Sprint(1<<30))
 	}
 	u.startAll()
+	if u.hasLevel7() {
+		u.recopy(u.released) // first, because its shard may take a snapshot to free the old segments
+	}
 	u.writePlain(1)
 	for _, at := range []place{compactedLog, trimmedLog, expiredLog} {
 		u.produce(at, kgo.SnappyCompression(), u.batches(1, time.Hour)...)
@@ -95,6 +101,7 @@ func (u *upgrade) writeLogTail() {
 	u.writeTransactions()
 	u.writeLevel6()
 	u.writeLevel7Tail()
+	u.writeSchemas(u.released)
 	u.checkRecords("the release's raft log")
 	u.checkLogTail()
 	if u.hasLevel6() && u.store == "wal" {
@@ -106,7 +113,7 @@ func (u *upgrade) writeLogTail() {
 }
 
 // writeWithCurrent has bin/raftsman write metadata, records and a snapshot, which the
-// release must read after a rollback.
+// previous release must read after a rollback.
 func (u *upgrade) writeWithCurrent() {
 	u.t.Helper()
 	u.createStored(u.current, "added", 1, "retention.bytes=1000000000")
@@ -116,6 +123,7 @@ func (u *upgrade) writeWithCurrent() {
 	u.writeTransactions()
 	u.writeLevel6()
 	u.writeRetries()
+	u.writeSchemas(u.current)
 	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, u.want.logs, trimmedLog) })
 }
 
@@ -141,7 +149,7 @@ func (u *upgrade) createStored(program, topic string, partitions int, configs ..
 
 func (u *upgrade) alterTopic(topic, name, value string) {
 	u.t.Helper()
-	u.retryCLI(u.released, "topic", "alter", topic, "--config", name+"="+value)
+	u.retryCLI(u.commands, "topic", "alter", topic, "--config", name+"="+value)
 	u.want.topics[topic].configs[name] = value
 }
 
