@@ -69,7 +69,9 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
 	p := c.printing(cmd)
-	m := &shareMember{topic: topic, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
+	polling, endPolling := context.WithCancel(cmd.Context())
+	defer endPolling()
+	m := &shareMember{topic: topic, endPolling: endPolling, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
 		enough, err := p.record(cmd.Context(), r)
 		if failed := p.out.Flush(); failed != nil {
 			err = fmt.Errorf("write: %w", failed)
@@ -90,7 +92,7 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	client, err := c.kafka.Connect(cmd, opts...)
 	if err == nil {
 		defer client.Close() // which releases the records that were not accepted
-		err = m.run(cmd.Context())
+		err = m.run(polling)
 	}
 	return cmp.Or(err, p.end())
 }
@@ -103,6 +105,8 @@ type shareMember struct {
 	timeout time.Duration // for the next record; 0 is none
 	print   func(*kgo.Record) (enough bool, err error)
 	failed  atomic.Pointer[error] // of an acknowledgement, until it is reported
+	// endPolling cancels the context of run. A poll does not return for the records of a paused topic.
+	endPolling func()
 
 	mu      sync.Mutex // held while a record is printed
 	notes   io.Writer
@@ -126,6 +130,7 @@ func (m *shareMember) OnFetchRecordBuffered(r *kgo.Record) {
 		}
 		if m.stopped = m.stopped || m.err != nil; m.stopped {
 			m.client.PauseFetchTopics(m.topic)
+			m.endPolling()
 		}
 	}
 	r.Ack(status)
