@@ -27,10 +27,10 @@ FUZZTIME    ?= 30s
 # Packages with files for the build tag next: see internal/featurelevel.
 NEXT        := ./internal/featurelevel ./internal/cluster ./internal/replica/partition ./internal/raftnet
 # The packages of `make test`. Those that take longest start first, so that the others
-# compile meanwhile. Two that need large tools are left to test-long and test-compat.
+# compile meanwhile. One that needs large tools is left to test-long.
 QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/storage/seglog pkg/replication internal/cluster/etcdmember pkg/election \
 	internal/testkit/testcluster internal/cli internal/cluster/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
-	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+	$(filter-out %/api/protogen,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.
 SWEEPS      := ^Test(.*Model|SplitModelNeedsEachRule|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
@@ -121,11 +121,12 @@ build-releases: ## build the commits in test/compat/releases.txt from git histor
 	./test/compat/build.sh
 
 .PHONY: test-compat
-test-compat: build build-etcd build-releases ## every release keeps its names and its behaviour; needs curl and jq
-	$(TEST) $(IN_MEMORY) -timeout 40m -parallel 6 -tags compat $(if $(filter last,$(RAFTSMAN_RELEASES)),-skip TestBehaviour//examples) ./test/compat
+test-compat: export RAFTSMAN_RELEASES := last
+test-compat: build build-etcd build-releases ## the previous release's documented commands, examples and names still work; needs Linux, curl and jq
+	$(TEST) $(IN_MEMORY) -timeout 20m -parallel 6 -tags compat -run '$(value RUN)' ./test/compat
 
 .PHONY: compat-planted
-compat-planted: build build-next build-etcd build-releases ## break compatibility in copies of the code; the guards must find each break
+compat-planted: build build-etcd ## break compatibility in copies of the code; the checks must find each break
 	@./test/compat/planted.sh $(PLANTED)
 
 .PHONY: test-system

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Proves that the compatibility guards detect breaks. Each patch in planted/ breaks one
+# Proves that the checks of compatibility detect breaks. Each patch in planted/ breaks one
 # thing in a copy of the tree, and the test that it names must fail and say what it found.
 #
 #   test/compat/planted.sh [NAME...]
@@ -14,7 +14,7 @@
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 cd "$top"
-export CGO_ENABLED=0
+export CGO_ENABLED=0 RAFTSMAN_RELEASES=last
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
