@@ -74,10 +74,12 @@ var (
 	jsonTag = regexp.MustCompile(`^json:"([^",]+)`)
 	// shownName matches a name, or the directory of etcd keys such as config/nodes/N.
 	shownName = regexp.MustCompile(`^([a-z][a-z/-]*/)[A-Z/-]+$|^([A-Za-z][\w/-]+)$`)
+	// shownOption matches a variable or a flag, which any page may show although no help does.
+	shownOption = regexp.MustCompile(`\bRAFTSMAN_[A-Z_]+|--[a-z][a-z0-9-]+`)
 )
 
-// shownStrings returns the names on the handwritten pages that are a string or a JSON field in the code. No
-// test could make a cluster show them all.
+// shownStrings returns the names on the handwritten pages, and the options on all, that are a string or a JSON
+// field in the code. No test could make a cluster show them all.
 func shownStrings(t *testing.T, v, release version) facts {
 	inCode := map[string]bool{}
 	v.inspect(t, func(_ string, n ast.Node) bool {
@@ -96,6 +98,13 @@ func shownStrings(t *testing.T, v, release version) facts {
 		for _, span := range codeSpans(release.read(t, page)) {
 			if m := shownName.FindStringSubmatch(span); m != nil && inCode[m[1]+m[2]] {
 				found[span+" of "+path.Base(page)] = fact{name: span}
+			}
+		}
+	}
+	for _, page := range release.manual(t) {
+		for _, option := range shownOption.FindAllString(strings.Join(codeSpans(release.read(t, page)), " "), -1) {
+			if inCode[strings.TrimPrefix(option, "--")] {
+				found["option "+option] = fact{name: option}
 			}
 		}
 	}
