@@ -108,6 +108,7 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	root.InitDefaultVersionFlag()
 	root.SetVersionTemplate(currentVersion().String() + "\n")
 	eachCommand(root, func(cmd *cobra.Command) {
+		cmd.InitDefaultHelpFlag() // unless it is wrapped, the help shows it as --help[=true|false]
 		flagvalue.Wrap(cmd.Flags())
 		acceptAliases(cmd)
 		explainErrors(cmd)

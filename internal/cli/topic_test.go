@@ -23,7 +23,7 @@ type forgetful struct {
 	lose   atomic.Int32
 }
 
-// What becomes of an answer. After an orderly end franz-go does not ask again.
+// What becomes of an answer. franz-go does not ask again after the orderly end of a new connection.
 const (
 	passes int32 = iota
 	resets
@@ -121,7 +121,7 @@ func TestTopicAnswersLost(t *testing.T) {
 		{"delete orders", passes, 3, `topic "orders" does not exist; raftsman topic list`},
 		{"delete orders --if-exists", resets, 0, "orders does not exist"},
 		{"create orders", closes, 1, "the request may have succeeded"},
-		{"delete orders", closes, 1, "the request may have succeeded"},
+		{"delete orders", closes, 1, "this command may have deleted it"},
 		{"create orders", passes, 0, "created orders"},
 		{"delete orders", passes, 0, "deleted orders"},
 	} {
