@@ -439,9 +439,8 @@ groups:
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorlaterecords
   - name: raftsman-security
     rules:
-      # The second half of both expressions is for release 0.2.0, which has no metrics for each file.
       - alert: RaftsmanCertificateExpiring
-        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 6, 30 * 86400) >= clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400) or (raftsman_tls_certificate_expiry_seconds - time() < 30 * 86400 >= 3 * 86400 unless ignoring (file) raftsman_tls_file_expiry_seconds)'
+        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 6, 30 * 86400) >= clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400)'
         for: 10m
         labels:
           severity: warning
@@ -450,7 +449,7 @@ groups:
           description: 'A certificate or a CA is due for renewal. Clients and nodes refuse it afterwards.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmancertificateexpiring
       - alert: RaftsmanCertificateAboutToExpire
-        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400) or (raftsman_tls_certificate_expiry_seconds - time() < 3 * 86400 unless ignoring (file) raftsman_tls_file_expiry_seconds)'
+        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400)'
         for: 1m
         labels:
           severity: critical

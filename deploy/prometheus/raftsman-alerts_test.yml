@@ -487,10 +487,14 @@ tests:
   # Certificates: n1's has 30 days left after half an hour, and n2's half a year.
   - interval: 5m
     input_series:
-      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n1:8080"}'
+      - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
         values: '2593800x24'
-      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n2:8080"}'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
+        values: '31536000x24'
+      - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n2:8080",file="node.pem"}'
         values: '15768000x24'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n2:8080",file="node.pem"}'
+        values: '31536000x24'
     promql_expr_test:
       - eval_time: 25m
         expr: count by (alertname) (ALERTS)
@@ -503,8 +507,6 @@ tests:
   # Certificates that last a day: n1's is new, n2's has three hours left, and n3's one.
   - interval: 1m
     input_series:
-      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n1:8080"}'
-        values: '86400x20'
       - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
         values: '86400x20'
       - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
@@ -528,8 +530,10 @@ tests:
   # A gateway's certificate has less than three days left.
   - interval: 1m
     input_series:
-      - series: 'raftsman_tls_certificate_expiry_seconds{job="gateway",instance="g1:8080"}'
+      - series: 'raftsman_tls_file_expiry_seconds{job="gateway",instance="g1:8080",file="node.pem"}'
         values: '200000x20'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="gateway",instance="g1:8080",file="node.pem"}'
+        values: '31536000x20'
     promql_expr_test:
       - eval_time: 15m
         expr: count by (alertname, severity) (ALERTS{alertstate="firing"})

@@ -364,7 +364,7 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 		}
 		reply, err := o.Host.Net().Call(ctx, peer, raftnet.Control, peers.KindHeld, msg)
 		if err != nil {
-			return fmt.Errorf("node %d did not report whether it has data of the partition (an older version can't): %w", peer, err)
+			return fmt.Errorf("node %d did not report whether it has data of the partition: %w", peer, err)
 		}
 		var held []uint64
 		if err := json.Unmarshal(reply, &held); err != nil {

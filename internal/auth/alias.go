@@ -1,7 +1,7 @@
 package auth
 
 // Swapped returns the caller with Principal and Alias exchanged, if it has both. A caller is passed
-// to another node in this form, because release 0.2.0 reads only Principal and needs its own spelling.
+// to another node in this form, which 0.5.0 sends and expects.
 func (c Caller) Swapped() Caller {
 	if c.Alias != "" {
 		c.Principal, c.Alias = c.Alias, c.Principal

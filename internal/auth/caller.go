@@ -55,7 +55,7 @@ type Caller struct {
 	Token string `json:"token_id,omitempty"`
 
 	// Incarnation is User.Incarnation at a login with a password, and Since is when a SASL login began,
-	// in Unix milliseconds. Both are 0 if the caller has passed a node or a gateway of 0.2.0.
+	// in Unix milliseconds.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	Since       int64  `json:"since,omitempty"`
 }

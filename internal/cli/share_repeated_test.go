@@ -65,7 +65,7 @@ func TestShareScripts(t *testing.T) {
 		if err := root.ExecuteContext(ctx); err == nil || !strings.Contains(err.Error(), "output was blocked") {
 			t.Fatal(err)
 		}
-		expectWords(t, "group list", "blocked Empty share 1 12 ")
+		expectWords(t, "group list", "blocked - 12 - Empty share")
 	})
 
 	t.Run("a member leaves when its pipe is closed", func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestShareScripts(t *testing.T) {
 		if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitcode.Failed {
 			t.Fatal(err)
 		}
-		expectWords(t, "group list", "piped Empty share 1 12 ")
+		expectWords(t, "group list", "piped - 12 - Empty share")
 	})
 
 	t.Run("repeated commands print every record", func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestShareScripts(t *testing.T) {
 				got = append(got, strings.Fields(expectLine(t, 0, "", fmt.Sprintf("consume jobs --share-group q%d --max %[1]d", each)))...)
 				slices.Sort(got)
 				got = slices.Compact(got)
-				expectWords(t, "group list", fmt.Sprintf("q%d Empty share 1 %d ", each, 12-len(got)))
+				expectWords(t, "group list", fmt.Sprintf("q%d - %d - Empty share", each, 12-len(got)))
 			}
 		}
 	})

@@ -385,9 +385,9 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	d := reload(s.keys, s.view.Load(), s.report)
 	d.loadLevel(items)
 	rest := d.putAssignments(items, s.items)
-	slices.Sort(rest) // the pages of a status come before its copy
+	slices.Sort(rest) // the pages of a status come before its marker
 	for _, rel := range rest {
-		it := d.shrinkCopy(rel, items[rel])
+		it := items[rel]
 		d.put(rel, it)
 		_, broken := d.next.Broken[rel]
 		items[rel] = it.after(s.items[rel], broken)
@@ -429,7 +429,7 @@ func (s *Store) take(events []*clientv3.Event) error {
 			changed[rel] = was
 			gone[rel] = was
 		} else {
-			it := d.shrinkCopy(rel, fromKV(ev.Kv))
+			it := fromKV(ev.Kv)
 			d.put(rel, it)
 			_, broken := d.next.Broken[rel]
 			changed[rel] = it.after(was, broken)

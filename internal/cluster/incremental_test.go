@@ -194,7 +194,7 @@ func TestReloadIsSavedWhole(t *testing.T) {
 	}
 }
 
-// Tools and scripts of earlier releases read only view.json from a stopped node.
+// An operator copies only view.json from a stopped node.
 func TestClosedStoreNeedsNoChangeFiles(t *testing.T) {
 	t.Parallel()
 	s := newFed(t, featurelevel.Merges, seriesKeys/2)

@@ -56,8 +56,8 @@ func (s *Store) restAfterSave(ctx context.Context, most, least time.Duration) {
 // Save makes the view durable, in view.json or a change file.
 func (s *Store) Save() error { return s.save(false) }
 
-// saveLast is Save, and then merges the change files into view.json, which is all that the tools of
-// earlier releases read. A change file comes first because it needs less space.
+// saveLast is Save, and then merges the change files into view.json, so that a stopped node's
+// view is one file. A change file comes first because it needs less space.
 func (s *Store) saveLast() error {
 	if err := s.Save(); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -17,13 +16,12 @@ import (
 // A small status is the value of status/<node>. A large one is split into pages, of which only
 // those that change are written. Page 0 has NodeStatus.Assignments and is written last, so no
 // page is older than it says. While it exists nodes read the pages, and status/<node> is a
-// copy for other programs that is rewritten at a bounded rate.
+// marker. Nodes forget the status when the marker's lease ends, so it is written with page 0.
 
 const (
 	pagedFrom   = 32 << 10 // bytes of a status
 	statusPages = 256
-	// copyRate bounds the bytes per second of the copy, and maxCopy its size without pages.
-	copyRate, maxCopy = 16 << 10, 1 << 20
+	maxUnpaged  = 1 << 20 // bytes of a status below the feature level of pages
 )
 
 type pageKey struct{ node, page int32 }
@@ -127,19 +125,6 @@ func joinField[V any](j *pageJoin, field func(*NodeStatus) map[string]map[int32]
 	return joined
 }
 
-// shrinkCopy replaces the copy of a status that is in pages by a short value. No node reads the copy, and
-// each would otherwise check it, keep it and save it.
-func (d *draft) shrinkCopy(rel string, it item) item {
-	k := parseKey(rel)
-	if k.kind != "status/" || len(it.value) <= pagedFrom || !bytes.HasPrefix(it.value, []byte(`{"node":`)) {
-		return it
-	}
-	if _, paged := d.next.pages[pageKey{k.id, 0}]; paged {
-		it.value = fmt.Appendf(nil, `{"node":%d,"paged":true}`, k.id)
-	}
-	return it
-}
-
 // StatusWriter writes one node's status under one lease. It is for one goroutine.
 type StatusWriter struct {
 	s     *Store
@@ -147,9 +132,7 @@ type StatusWriter struct {
 	// written are the pages in etcd, with nil for one whose write has failed; nil: not paged.
 	written  map[int32][]byte
 	pager    pager
-	revision int64       // of the last write
-	copy     *NodeStatus // that is not in status/<node> yet
-	nextCopy time.Time
+	revision int64 // of the last write
 }
 
 // StatusWriter returns a writer that knows nothing of what is in etcd.
@@ -161,7 +144,6 @@ func (s *Store) StatusWriter(lease clientv3.LeaseID) *StatusWriter {
 // Errors: ErrFrozen, ErrUnavailable, and etcd's own.
 func (w *StatusWriter) Write(ctx context.Context, st NodeStatus) error {
 	if w.written != nil {
-		w.copy = &st
 		return w.writePages(ctx, st)
 	}
 	value, err := Encode(st)
@@ -174,44 +156,17 @@ func (w *StatusWriter) Write(ctx context.Context, st NodeStatus) error {
 	if known { // those of an earlier lease would take precedence
 		ops = append(ops, clientv3.OpDelete(w.s.keys.StatusPages(st.Node), clientv3.WithPrefix()))
 	}
-	if !known && len(value) > maxCopy {
-		return fmt.Errorf("the status has %d bytes, and the limit before feature level %d is %d: raftsman cluster level --raise", len(value), featurelevel.Integrity, maxCopy)
+	if !known && len(value) > maxUnpaged {
+		return fmt.Errorf("the status has %d bytes, and the limit before feature level %d is %d: raftsman cluster level --raise", len(value), featurelevel.Integrity, maxUnpaged)
 	}
-	if err := w.writeCopy(ctx, st, value, ops...); err != nil || !paged {
+	if !paged {
+		ops = append(ops, w.put(w.s.keys.Status(st.Node), value))
+	}
+	if err := w.commit(ctx, st.Node, ops); err != nil || !paged {
 		return err
 	}
 	w.written = make(map[int32][]byte)
 	return w.writePages(ctx, st)
-}
-
-// Refresh rewrites the copy of a paged status if that is behind and due.
-func (w *StatusWriter) Refresh(ctx context.Context) error {
-	if w.copy == nil || w.s.opts.Clock.Now().Before(w.nextCopy) {
-		return nil
-	}
-	value, err := Encode(*w.copy)
-	if err != nil {
-		return err
-	}
-	return w.writeCopy(ctx, *w.copy, value)
-}
-
-func (w *StatusWriter) writeCopy(ctx context.Context, st NodeStatus, value []byte, ops ...clientv3.Op) (err error) {
-	limit, hasPages := w.s.limits.current(), w.s.View().Level.Level >= featurelevel.Integrity
-	if hasPages && len(value) > limit.bytes {
-		// Without Assignments, so that nobody takes it for a node that leads nothing.
-		if value, err = Encode(NodeStatus{Node: st.Node, Paged: true}); err != nil {
-			return err
-		}
-	}
-	err = w.commit(ctx, st.Node, append(ops, w.put(w.s.keys.Status(st.Node), value)))
-	if hasPages && w.s.limits.shrink(limit, err) {
-		return w.writeCopy(ctx, st, value, ops...)
-	} else if err != nil {
-		return err
-	}
-	w.copy, w.nextCopy = nil, w.s.opts.Clock.Now().Add(time.Second+time.Duration(len(value))*time.Second/copyRate)
-	return nil
 }
 
 func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
@@ -233,8 +188,12 @@ func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
 		case !bytes.Equal(value, old):
 			ops, batch[i], size = append(ops, w.put(w.s.keys.StatusPage(st.Node, i), value)), value, size+len(value)
 		}
-		if len(ops) == 0 || i > 0 && len(ops) < limit.ops && size < limit.bytes/2 {
+		if len(ops) == 0 || i > 0 && len(ops)+1 < limit.ops && size < limit.bytes/2 {
 			continue
+		}
+		if _, head := batch[0]; head {
+			marker := fmt.Appendf(nil, `{"node":%d,"paged":true}`, st.Node)
+			ops = append(ops, w.put(w.s.keys.Status(st.Node), marker))
 		}
 		for page := range batch {
 			w.written[page] = nil

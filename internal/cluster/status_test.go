@@ -2,8 +2,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -62,23 +60,22 @@ func TestLargeStatus(t *testing.T) {
 	s.sees(t, "no status", func(v *cluster.View) bool { return len(v.Status) == 0 })
 }
 
-// etcd has the whole copy of a paged status for scripts. A node saves only the pages, and restarts from them.
-func TestCopyOfPagedStatusIsNotSaved(t *testing.T) {
+// A status that outgrows one value stays readable, and leaves only a marker in its key.
+func TestGrowingStatusMovesToPages(t *testing.T) {
 	t.Parallel()
-	c, dir := testetcd.Start(t).Client(t), t.TempDir()
-	s := made(t, c, dir)
-	st := cluster.NodeStatus{Node: 1, Assignments: 7, Leads: map[string]map[int32]uint64{"a": {0: 2}}}
-	put(t, c, "status-pages/1/5", st)
-	put(t, c, "status-pages/1/0", cluster.NodeStatus{Node: 1, Assignments: 7})
-	put(t, c, "status/1", cluster.NodeStatus{Node: 1, Leads: map[string]map[int32]uint64{strings.Repeat("c", 40_000): {0: 1}}})
-	put(t, c, "status/2", cluster.NodeStatus{Node: 2})
-	for _, from := range []string{"events", "a reload"} {
-		v := s.sees(t, "the statuses", func(v *cluster.View) bool { return len(v.Status) == 2 && v.Source == cluster.SourceEtcd })
-		expect.NoError(t, s.Close())
-		saved, err := os.ReadFile(filepath.Join(dir, "view.json"))
-		expect.NoError(t, err)
-		if s = made(t, c, dir); !reflect.DeepEqual(v.Status[1], st) || v.Frozen != "" || len(saved) > 40_000 {
-			t.Errorf("from %s: the status is %.200v, frozen is %q, and %d bytes were saved", from, v.Status[1], v.Frozen, len(saved))
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, "")
+	es, _ := win(t, c, s.Store, 1)
+	w := s.StatusWriter(es.Lease())
+	for _, topics := range []int{1, 500} {
+		st := cluster.NodeStatus{Node: 1, Assignments: int64(topics), Leads: map[string]map[int32]uint64{}}
+		for i := range topics {
+			st.Leads[fmt.Sprint(strings.Repeat("n", 100), i)] = map[int32]uint64{0: 2}
 		}
+		expect.NoError(t, w.Write(t.Context(), st))
+		s.sees(t, "the status", func(v *cluster.View) bool { return reflect.DeepEqual(v.Status[1], st) })
 	}
+	got, err := c.Get(t.Context(), s.Keys().Status(1))
+	expect.NoError(t, err)
+	expect.That(string(got.Kvs[0].Value)).Is(t, `{"node":1,"paged":true}`)
 }

@@ -78,7 +78,7 @@ type Node struct {
 	// why it does not. Both are empty on a node without tiered storage.
 	StoreID    string `json:"store_id,omitempty"`
 	StoreError string `json:"store_error,omitempty"`
-	// Flags are those that should be the same on all nodes, by name. Releases up to 0.4.0 send none.
+	// Flags are those that should be the same on all nodes, by name. A registration from before 0.5.0 has none.
 	Flags map[string]string `json:"flags,omitempty"`
 
 	Lease       int64 `json:"-"`

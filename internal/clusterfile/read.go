@@ -20,7 +20,7 @@ import (
 type Cluster struct {
 	Node   kmsg.Requestor
 	NodeID int32
-	// User is the caller's name, if it logs in with a password. Nodes of earlier releases do not tell it.
+	// User is the caller's name, if it logs in with a password.
 	User string
 	// LogIn tries a password on a new connection. It may be called concurrently.
 	LogIn func(ctx context.Context, user, password, mechanism string) error

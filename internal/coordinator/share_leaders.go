@@ -43,7 +43,6 @@ type shareItem struct {
 
 	Redrive []byte `json:"redrive,omitempty"`
 
-	// Earlier releases ignore these.
 	Finished     share.Finished `json:"finished,omitempty"`
 	AsksFinished bool           `json:"asks_finished,omitempty"`
 

@@ -13,8 +13,8 @@ import (
 )
 
 // A node sends all of its claims to all peers when they change, and repeats that while it has any. The
-// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer. If the
-// notices ask for it, the reply goes on to say for each whether the member is overdue there. Release 0.4.0 does neither.
+// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer. It
+// goes on to say for each whether the member is overdue there.
 const (
 	minClaimPause = 5 * time.Millisecond // between messages; it doubles up to sweepInterval
 	claimTimeout  = time.Second
@@ -26,9 +26,9 @@ const (
 type notice struct {
 	member
 	New        bool `json:"new,omitempty"`
-	Delivering bool `json:"delivering,omitempty"` // its latest delivery is recent
-	Lapsed     bool `json:"lapsed,omitempty"`     // or suspended: the claim stops no delivery
-	AskOverdue bool `json:"ask_overdue,omitempty"`
+	Delivering bool `json:"delivering,omitempty"`  // its latest delivery is recent
+	Lapsed     bool `json:"lapsed,omitempty"`      // or suspended: the claim stops no delivery
+	AskOverdue bool `json:"ask_overdue,omitempty"` // always set: 0.5.0 tells only if asked
 }
 
 // Peers carry a node's claims to the other nodes.
@@ -63,12 +63,11 @@ func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
 			s.wake(m.Group)
 		}
 	}
-	reply := make([]bool, len(notices))
+	reply := make([]bool, 2*len(notices))
 	for i, n := range notices {
 		busy, overdue := s.work(n.member)
-		if reply[i] = busy || s.claims.leaving(n.member); n.AskOverdue {
-			reply = append(reply, overdue)
-		}
+		reply[i] = busy || s.claims.leaving(n.member)
+		reply[len(notices)+i] = overdue
 	}
 	return json.Marshal(reply)
 }
@@ -169,7 +168,7 @@ func (s *Service) exchangeClaims(ctx context.Context) {
 
 func (s *Service) announce(ctx context.Context, own []*claim) {
 	replies := s.askPeers(ctx, own)
-	missing := func(reply []bool) bool { return len(reply) != len(own) && len(reply) != 2*len(own) }
+	missing := func(reply []bool) bool { return len(reply) != 2*len(own) }
 	for i, c := range own {
 		if !slices.ContainsFunc(replies, missing) {
 			c.heard = time.Now()
@@ -181,7 +180,7 @@ func (s *Service) announce(ctx context.Context, own []*claim) {
 			return reply[i]
 		})
 		_, overdue := s.work(c.member)
-		overdue = overdue || slices.ContainsFunc(replies, func(reply []bool) bool { return len(reply) == 2*len(own) && reply[len(own)+i] })
+		overdue = overdue || slices.ContainsFunc(replies, func(reply []bool) bool { return !missing(reply) && reply[len(own)+i] })
 		if s.claims.settle(c, s.opts.Settings(c.Group), idle, overdue) {
 			s.wake(c.Group)
 		}

@@ -200,15 +200,6 @@ func TestPassedOverRecordDoesNotFillTheWindow(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseGetsTheReplyThatItExpects(t *testing.T) {
-	a, _, _ := newPair(t, 0, 0)
-	a.expect(0, 1, 2)
-	a.expireLocks()
-	if reply, err := a.service.HandleClaims(2, []byte(`[{"group":"g","id":"m"}]`)); string(reply) != "[true]" {
-		t.Errorf("got %s, %v", reply, err)
-	}
-}
-
 // ageClaim makes the claim old enough to lapse.
 func (r *rig) ageClaim() {
 	cs := r.service.claims

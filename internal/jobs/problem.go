@@ -11,8 +11,7 @@
 // blocked replicas, the oldest transaction, late erasure and etcd's members. So may-stop, readiness and stepping aside
 // never wait for a grace.
 //
-// A problem travels with its row, so a node can report a kind that it does not know. Nodes also send their problems in
-// the fields that 0.4.0 reads (health/released.go), where a new kind appears as job-stalled or fallback-active.
+// A problem travels with its row, so a node can report a kind that it does not know.
 package jobs
 
 import (
@@ -43,8 +42,6 @@ type Kind struct {
 	Grace time.Duration `json:"-"` // how long a failure must last
 	// Expiry is for a job that may never note a success. Its failures count only while they repeat within this time.
 	Expiry time.Duration `json:"-"`
-	// Released is the field and value in which versions up to 0.4.0 expect it. By default they get it as a job.
-	Released string `json:"-"`
 }
 
 // Subjects are what a problem is about. Problems merge if their first four are equal.
@@ -109,7 +106,7 @@ func Merge(all []Problem) (merged []Problem) {
 	return merged
 }
 
-// Shorten makes one line of at most limit bytes. It cuts between words, because earlier versions cannot hide part of a name.
+// Shorten makes one line of at most limit bytes. It cuts between words.
 func Shorten(text string, limit int) string {
 	if text = strings.ReplaceAll(text, "\n", "; "); len(text) <= limit {
 		return text

@@ -21,9 +21,6 @@ const (
 // Table has all rows. docs/operations/troubleshooting.md explains each Name.
 var Table []*Kind
 
-// JobPrefix and JobSuffix surround the sentence of a job or mode.
-const JobPrefix, JobSuffix = "on $NODES, ", "$CASES"
-
 func row(k Kind) *Kind {
 	Table = append(Table, &k)
 	return &k
@@ -40,12 +37,12 @@ func (k Kind) unscoped() *Kind {
 	return &k
 }
 
-func job(k Kind) *Kind  { return row(Job(k, false)) }
-func mode(k Kind) *Kind { return row(Job(k, true)) }
+func job(k Kind) *Kind  { return row(background(k, false)) }
+func mode(k Kind) *Kind { return row(background(k, true)) }
 
-// Job completes a row that shares its name with the other background jobs or, if it is harmless, fallback modes.
-func Job(k Kind, harmless bool) Kind {
-	k.Name, k.Severity, k.What, k.Grace = "job-stalled", degraded, JobPrefix+k.What+JobSuffix, cmp.Or(k.Grace, usual)
+// background completes a row that shares its name with the other background jobs or, if it is harmless, fallback modes.
+func background(k Kind, harmless bool) Kind {
+	k.Name, k.Severity, k.What, k.Grace = "job-stalled", degraded, "on $NODES, "+k.What+"$CASES", cmp.Or(k.Grace, usual)
 	if harmless {
 		k.Name, k.Severity = "fallback-active", info
 	}
@@ -110,7 +107,7 @@ var (
 
 // Status is a node's status key in etcd.
 var Status = row(Kind{
-	Name: "status-not-written", Severity: degraded, Grace: retried, Scoped: true, Released: "status_error",
+	Name: "status-not-written", Severity: degraded, Grace: retried, Scoped: true,
 	What: "$NODES can't write its status to etcd, so moves and drains wait", Remedy: "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
 })
 
@@ -130,48 +127,48 @@ var (
 // Tiered storage. An object's name holds the id of its topic, not the name.
 var (
 	StoreLost = row(Kind{
-		Name: "tiered-object-corrupt", Severity: broken, Scoped: true, Released: "store lost",
+		Name: "tiered-object-corrupt", Severity: broken, Scoped: true,
 		What:   "$NODES found a missing or corrupt object in tiered storage$LIST",
 		Remedy: "run raftsman cluster verify for the objects and their offsets; restore them from a version or copy of the store, or run the raftsman topic trim that it prints, which destroys these and all earlier records of the partition",
 	})
 	StoreRead = row(Kind{
-		Name: "tiered-reads-failing", Severity: broken, Grace: retried, Scoped: true, Released: "store read",
+		Name: "tiered-reads-failing", Severity: broken, Grace: retried, Scoped: true,
 		What:   "$NODES cannot read from tiered storage$LIST",
 		Remedy: "check the store, the network to it and the permission to read; consumers of older records retry and keep their offsets",
 	})
 	StoreUpload = row(Kind{
-		Name: "tiered-uploads-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store upload",
+		Name: "tiered-uploads-failing", Severity: degraded, Grace: retried, Scoped: true,
 		What:   "$NODES cannot upload to tiered storage$LIST",
 		Remedy: "check the store, its free space and the permission to write; until uploads resume, records stay on the nodes and their disks fill",
 	})
 	StoreDelete = row(Kind{
-		Name: "tiered-deletes-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store delete",
+		Name: "tiered-deletes-failing", Severity: degraded, Grace: retried, Scoped: true,
 		What:   "$NODES cannot delete from tiered storage$LIST",
 		Remedy: "check the store, its object locks and the permission to delete; until deletions resume, expired records stay in the store",
 	})
 	StoreEvict = row(Kind{
-		Name: "tiered-evictions-failing", Severity: degraded, Grace: retried, Scoped: true, Released: "store evict",
+		Name: "tiered-evictions-failing", Severity: degraded, Grace: retried, Scoped: true,
 		What: "$NODES cannot confirm that tiered storage has the uploaded segments$LIST",
 		Remedy: "check that the store exists, the network to it and the permission to read; from feature level 7 the leader uploads lost objects again, " +
 			"and below it you must restore them from a version or copy of the store; until then, the records stay readable on the nodes and their disks fill",
 	})
 	StoreHanging = row(Kind{
-		Name: "tiered-store-hanging", Severity: degraded, Scoped: true, Released: "store hanging",
+		Name: "tiered-store-hanging", Severity: degraded, Scoped: true,
 		What:   "a request of $NODES to tiered storage makes no progress",
 		Remedy: "check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill",
 	})
 	StoreUnreachable = row(Kind{
-		Name: "tiered-store-unreachable", Severity: degraded, Grace: retried, Scoped: true, Released: "store unreachable",
+		Name: "tiered-store-unreachable", Severity: degraded, Grace: retried, Scoped: true,
 		What:   "$NODES cannot reach tiered storage",
 		Remedy: "check that the bucket exists, the network to it and the permission to read; until then, the records that are only in the store cannot be read",
 	})
 	StoreLimited = row(Kind{
-		Name: "tiered-access-limited", Severity: degraded, Scoped: true, Released: "store limited",
+		Name: "tiered-access-limited", Severity: degraded, Scoped: true,
 		What:   "a request to tiered storage fails on $NODES and succeeds on other nodes",
 		Remedy: "give all nodes the same credentials, permissions and mount options; until then, the other nodes lead the tiered partitions",
 	})
 	StoreApart = row(Kind{
-		Name: "tiered-store-differs", Severity: degraded, Grace: retried, Scoped: true, Released: "store apart",
+		Name: "tiered-store-differs", Severity: degraded, Grace: retried, Scoped: true,
 		What: "the nodes use different copies of tiered storage, as seen by $NODES$LIST",
 		Remedy: "give all nodes the same --tiered-storage, --s3-endpoint and mount, copy the objects that only the other store has, and run raftsman cluster verify; " +
 			"removing either store before that destroys the records that were uploaded to it",
@@ -193,49 +190,49 @@ var (
 // Mirrors. The controller reports those without partitions, and a source's errors can name any topic.
 var (
 	MirrorHalted = row(Kind{
-		Name: "mirror-halted", Severity: degraded, Scoped: true, Released: "mirrors halted",
+		Name: "mirror-halted", Severity: degraded, Scoped: true,
 		What:   "mirror $MIRROR has halted in $PARTITIONS",
 		Remedy: "$ADVICE; raftsman mirror status $MIRROR shows the cause and remedy of each partition",
 	})
 	MirrorOrphaned = row(Kind{
-		Name: "mirror-orphaned", Severity: degraded, Released: "mirrors orphaned",
+		Name: "mirror-orphaned", Severity: degraded,
 		What:   "topic $TOPIC belongs to no mirror, but is still read-only in $PARTITIONS",
 		Remedy: `delete the topic, which destroys all its records, or make it writable: run etcdctl get $BASEtopics/$TOPIC, and put the whole value back with "mirror":{"state":"promoted"}`,
 	})
 	MirrorAhead = row(Kind{
-		Name: "mirror-orphaned", Severity: degraded, Scoped: true, Released: "mirrors ahead",
+		Name: "mirror-orphaned", Severity: degraded, Scoped: true,
 		What: "topic $TOPIC is read-only in $PARTITIONS, after a switch that the metadata of $NODES lacks",
 		Remedy: `check the connection of $NODES to etcd; if etcd was restored from an older copy and this cluster is to be the primary, run etcdctl get $BASEtopics/$TOPIC, ` +
 			`and put the whole value back with "mirror":{"state":"promoted","generation":N} for that generation, which gives up the records that only the other cluster has`,
 	})
 	MirrorStalled = row(Kind{
-		Name: "mirror-stalled", Severity: degraded, Grace: slow, Released: "mirrors stalled",
+		Name: "mirror-stalled", Severity: degraded, Grace: slow,
 		What:   "mirror $MIRROR is stalled with unknown lag in $PARTITIONS",
 		Remedy: "correct that cause on $NODES or at the source; copying resumes automatically",
 	})
 	MirrorUnreachable = row(Kind{
-		Name: "mirror-source-unreachable", Severity: degraded, Grace: slow, Released: "mirrors unreachable",
+		Name: "mirror-source-unreachable", Severity: degraded, Grace: slow,
 		What:   "mirror $MIRROR cannot read its source's topics and groups",
 		Remedy: "check the source, and the network and credentials of $NODES",
 	})
 	MirrorIncomplete = row(Kind{
-		Name: "mirror-incomplete", Severity: degraded, Released: "mirrors incomplete",
+		Name: "mirror-incomplete", Severity: degraded,
 		What:   "mirror $MIRROR cannot copy everything",
 		Remedy: "raftsman mirror status $MIRROR shows each cause and its remedy",
 	})
 	MirrorLagging = row(Kind{
-		Name: "mirror-lagging", Severity: degraded, Unit: "offset", Released: "mirrors lagging",
+		Name: "mirror-lagging", Severity: degraded, Unit: "offset",
 		What:   "mirror $MIRROR is $AMOUNT behind in $PARTITIONS",
 		Remedy: "if raftsman mirror status $MIRROR shows that the lag is not falling, check the mirror's --rate, the source's quotas, the network and the disks",
 	})
 	MirrorLate = row(Kind{
-		Name: "mirror-late-records", Severity: degraded, Unit: "offset", Released: "mirrors late",
+		Name: "mirror-late-records", Severity: degraded, Unit: "offset",
 		What:   "the source of mirror $MIRROR has $AMOUNT that its promoted topics lack",
 		Remedy: "stop the producers at the source, and copy those records if you need them; to make a raftsman source the standby, run raftsman mirror switch $MIRROR; otherwise, once all topics are promoted, run raftsman mirror delete $MIRROR, which destroys no records",
 	})
 	// The copy equals the source again, so nothing is left to repair.
 	MirrorMissed = row(Kind{
-		Name: "mirror-missed-offsets", Severity: info, Unit: "offset", Released: "mirrors missed",
+		Name: "mirror-missed-offsets", Severity: info, Unit: "offset",
 		What:   "the source removed $AMOUNT before mirror $MIRROR could copy them, in $PARTITIONS",
 		Remedy: "consumers here never get those records; keep the source's retention longer than the mirror's lag and outages",
 	})
@@ -251,13 +248,13 @@ var (
 // Share groups.
 var (
 	DeadLetters = row(Kind{
-		Name: "dead-letters-blocked", Severity: degraded, Grace: retried, Unit: "dead letter", Scoped: true, Released: "letters",
+		Name: "dead-letters-blocked", Severity: degraded, Grace: retried, Unit: "dead letter", Scoped: true,
 		What:   "share group $GROUP cannot write $AMOUNT, the oldest from $OLDEST",
 		Remedy: "$ADVICE; until then the letters wait, and the group stalls once its window is full",
 	})
 	DeadLettersWithoutEtcd = DeadLetters.unscoped()
 	ShareState             = row(Kind{
-		Name: "share-state-full", Severity: degraded, Unit: "partition", Released: "scarce",
+		Name: "share-state-full", Severity: degraded, Unit: "partition",
 		What:   "share groups get new records one at a time in $AMOUNT on $NODES, because their state has reached the node's budget or 16 MiB in a shard",
 		Remedy: "raise --max-share-memory, lower share.partition.max.record.locks, or delete unused share groups, which loses their progress",
 	})

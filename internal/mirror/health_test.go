@@ -32,7 +32,7 @@ func watch(h *HealthCheck) func(after time.Duration) string {
 		time.Sleep(after)
 		var all []string
 		for _, p := range b.Problems() {
-			all = append(all, fmt.Sprintf("{%s %s %s %d %d %v %d}", strings.TrimPrefix(p.Released, "mirrors "), p.Mirror, p.Cause, p.Seconds, p.Amount, p.Partitions, p.More))
+			all = append(all, fmt.Sprintf("{%s %s %s %d %d %v %d}", strings.TrimPrefix(p.Name, "mirror-"), p.Mirror, p.Cause, p.Seconds, p.Amount, p.Partitions, p.More))
 		}
 		return fmt.Sprint(all)
 	}
@@ -63,7 +63,7 @@ func testHealthOfPartition(t *testing.T) {
 	f(time.Hour, report.Partition{State: report.Sealed}, "[]")
 	f(0, copyingWithLag(7, 300, true), "[]")
 	f(0, copyingWithLag(7, 301, true), "[{lagging m  301 7 [t/0] 0}]")
-	f(0, report.Partition{State: report.Halted, Reason: "truncated", Missed: 4}, "[{halted m truncated 0 0 [t/0] 0} {missed m  0 4 [t/0] 0}]")
+	f(0, report.Partition{State: report.Halted, Reason: "truncated", Missed: 4}, "[{halted m truncated 0 0 [t/0] 0} {missed-offsets m  0 4 [t/0] 0}]")
 	f(0, report.Partition{State: report.Promoted, Missed: 4}, "[]")
 }
 
@@ -90,9 +90,9 @@ func testHealthOfController(t *testing.T) {
 		}
 	}
 	f("running", 0, "[{incomplete m t: exists 0 0 [] 0}]")
-	f("promoting", 0, "[{incomplete m t: exists 0 0 [] 0} {unreachable m refused 60 0 [] 0}]")
+	f("promoting", 0, "[{incomplete m t: exists 0 0 [] 0} {source-unreachable m refused 60 0 [] 0}]")
 	f("paused", 0, "[]")
-	f("promoted", 3, "[{late m  0 3 [] 0}]")
+	f("promoted", 3, "[{late-records m  0 3 [] 0}]")
 	m.SourceError, m.Findings = "", nil
 	f("running", 0, "[]")
 	m.Loss = report.Loss{{Lasting: true}, {Kind: report.LostUnknown, Topics: []string{"t"}, Stuck: true}, {Kind: report.LostACLs, Stuck: true, Message: "withheld"}}

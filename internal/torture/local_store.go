@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"bytes"
 	"context"
 	"path/filepath"
 
@@ -15,15 +14,12 @@ func (l *local) Store() *Store { return l.store }
 
 func (l *local) storePath() string { return filepath.Join(l.cfg.Dir, "store") }
 
-// createStore gives the cluster tiered storage, unless its program is a release without it.
+// createStore gives the cluster tiered storage.
 func (l *local) createStore(ctx context.Context) (err error) {
 	if l.cfg.Program == "" {
 		l.store, l.objects, err = NewStore(vfs.OS, l.storePath())
 		return err
 	}
-	help, err := l.Command(ctx, "serve", "--help")
-	if bytes.Contains(help, []byte(storeFlag)) {
-		l.store, err = newLinkedStore(l.storePath())
-	}
+	l.store, err = newLinkedStore(l.storePath())
 	return err
 }

@@ -73,7 +73,7 @@ func (n *Node) retention(flag string, own time.Duration) time.Duration {
 }
 
 // longest compares a retention with the last registrations of the other nodes. One that is down counts while it
-// holds replicas. An earlier release publishes no flags, so it counts as keeping everything while it runs.
+// holds replicas. One whose value is unknown counts as keeping everything while it runs.
 func longest(flag string, own time.Duration, others []cluster.Node, running, holds func(node int32) bool) time.Duration {
 	for _, peer := range others {
 		text, published := peer.Flags[flag]

@@ -26,7 +26,7 @@ func TestLongestRetention(t *testing.T) {
 	f(-1, "2d", true, true, -1)
 	f(time.Hour, "0", false, true, -1)
 	f(time.Hour, "0", false, false, time.Hour)
-	f(time.Hour, "", true, true, -1) // an earlier release
+	f(time.Hour, "", true, true, -1) // unknown
 	f(time.Hour, "", false, true, time.Hour)
 }
 

@@ -3,7 +3,6 @@ package replication
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -65,14 +64,7 @@ type refusal struct {
 	mu            sync.Mutex
 	index         uint64
 	since, needed time.Time
-	suspended     atomic.Pointer[time.Time] // see TakeBacklog
 }
-
-const backlogFor = 5 * time.Second
-
-// TakeBacklog has a follower that is short of space accept entries for some seconds. Its owner calls it
-// when one of the entries that it lacks frees space.
-func (g *Group) TakeBacklog() { g.refusal.suspended.Store(new(time.Now())) }
 
 // blocksCommits notes that the leader offers an uncommitted entry.
 func (r *refusal) blocksCommits(index uint64, now time.Time) bool {
@@ -102,8 +94,7 @@ func (g *Group) lacksSpace(r *raft.AppendEntriesRequest) bool {
 	if bytes == 0 {
 		return false
 	}
-	at := g.refusal.suspended.Load()
-	if (at == nil || time.Since(*at) >= backlogFor) && g.majorityUpWithout(g.replica) && (committed || !g.refusal.blocksCommits(last+1, time.Now())) {
+	if g.majorityUpWithout(g.replica) && (committed || !g.refusal.blocksCommits(last+1, time.Now())) {
 		return true
 	}
 	return h.wal == nil && h.cfg.Space.Spend(2*bytes, func() error { return nil }) != nil // boltdb keeps no room for votes

@@ -42,7 +42,7 @@ func (criticalSpace) Critical(int32) bool                     { return true }
 func (criticalSpace) Spend(_ int64, write func() error) error { return write() }
 func (criticalSpace) Owe(int64)                               {}
 
-func TestFullFollowerTakesItsBacklog(t *testing.T) {
+func TestFullFollowerRefusesWhatIsCommitted(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	h.tune = func(c *Config) { c.Space = criticalSpace{} }
@@ -53,8 +53,6 @@ func TestFullFollowerTakesItsBacklog(t *testing.T) {
 	g := h.group[h.leader()%3+1]
 	committed := &raft.AppendEntriesRequest{LeaderCommitIndex: 99, Entries: []*raft.Log{{Index: 99, Data: []byte("a")}}}
 	eventually(t, "refusal", func() bool { return g.lacksSpace(committed) })
-	g.TakeBacklog()
-	equal(t, g.lacksSpace(committed), false)
 }
 
 // A new raft group gets a leader while the log refuses the records of another one.

@@ -38,7 +38,7 @@ func TestBothSpellingsOfASubjectMatch(t *testing.T) {
 		PassCaller(auth.WithCaller(t.Context(), direct), header)
 		forwarded, _ := base64.StdEncoding.DecodeString(header.Get(HeaderCaller))
 		if err != nil || !strings.Contains(string(forwarded), `"principal":"`+legacySpelling) {
-			t.Fatalf("a node of 0.2.0 would get %s, %v", forwarded, err)
+			t.Fatalf("another node would get %s, %v", forwarded, err)
 		}
 		c, err := r.asserted(forwarded)
 		if err != nil || c.Principal != kafkaSpelling {

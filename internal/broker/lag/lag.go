@@ -160,7 +160,7 @@ func seriesOf(p group.Position, a answer, now time.Time) series {
 	return s
 }
 
-// ask returns nil if the leader does not respond, as one of release 0.2.0 does not.
+// ask returns nil if the leader does not respond.
 func (r *round) ask(ctx context.Context, leader int32, queries []query) (answers []*answer) {
 	if leader == 0 || r.failed[leader] || ctx.Err() != nil {
 		return nil

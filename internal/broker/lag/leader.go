@@ -47,16 +47,16 @@ func (q query) subject() subject {
 }
 
 type answer struct {
-	Start     int64  `json:"start,omitempty"` // of a share group
-	Records   int64  `json:"records"`
-	Timestamp int64  `json:"timestamp,omitempty"` // of the next record, in ms; 0 if there is none
-	Estimated bool   `json:"estimated,omitempty"` // the record is in tiered storage, and may be older
-	Expiring  bool   `json:"expiring,omitempty"`  // retention is about to delete it
-	End       *int64 `json:"end,omitempty"`       // nil from an earlier release
-	Before    int64  `json:"before,omitempty"`    // records that precede the position
-	Deleted   int64  `json:"deleted,omitempty"`   // offsets between the position and the log's start
-	Unstable  int64  `json:"unstable,omitempty"`  // offsets from the first open transaction on
-	Held      int64  `json:"held,omitempty"`      // records of a share group that are in flight or wait for a retry
+	Start     int64 `json:"start,omitempty"` // of a share group
+	Records   int64 `json:"records"`
+	Timestamp int64 `json:"timestamp,omitempty"` // of the next record, in ms; 0 if there is none
+	Estimated bool  `json:"estimated,omitempty"` // the record is in tiered storage, and may be older
+	Expiring  bool  `json:"expiring,omitempty"`  // retention is about to delete it
+	End       int64 `json:"end"`
+	Before    int64 `json:"before,omitempty"`   // records that precede the position
+	Deleted   int64 `json:"deleted,omitempty"`  // offsets between the position and the log's start
+	Unstable  int64 `json:"unstable,omitempty"` // offsets from the first open transaction on
+	Held      int64 `json:"held,omitempty"`     // records of a share group that are in flight or wait for a retry
 
 	Lost share.Losses `json:"lost,omitzero"`
 }
@@ -79,7 +79,7 @@ func (m *Monitor) answer(queries []query) []*answer {
 		}
 		shares, o, leading := p.Shares().State()
 		from := min(max(q.Offset, o.Start), o.HighWatermark)
-		a := answer{Records: o.HighWatermark - from, Timestamp: q.Timestamp, End: new(o.HighWatermark), Before: from - o.Start}
+		a := answer{Records: o.HighWatermark - from, Timestamp: q.Timestamp, End: o.HighWatermark, Before: from - o.Start}
 		a.Unstable = o.HighWatermark - o.LastStable
 		if g := shares.Group(q.ShareGroup); q.ShareGroup == "" {
 			a.Deleted = max(o.Start-q.Offset, 0)

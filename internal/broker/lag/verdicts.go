@@ -68,10 +68,10 @@ func (all observations) add(p *group.Position, a *answer, now time.Time) {
 
 func observation(p *group.Position, a *answer, now time.Time) progress.Observation {
 	o := progress.Observation{Partition: p.Partition, Member: p.Member, Subscribed: p.Subscribed, Uncommitted: p.Uncommitted}
-	if o.Missing = a == nil || a.End == nil; o.Missing {
+	if o.Missing = a == nil; o.Missing {
 		return o
 	}
-	o.Position, o.End, o.Lag, o.Expiring = min(p.Offset, *a.End), *a.End, a.Records, a.Expiring
+	o.Position, o.End, o.Lag, o.Expiring = min(p.Offset, a.End), a.End, a.Records, a.Expiring
 	if p.Share {
 		o.Position = o.End - o.Lag
 	} else if p.Uncommitted {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestObservations(t *testing.T) {
-	now, end := time.UnixMilli(9000), new(int64(100))
+	now, end := time.UnixMilli(9000), int64(100)
 	member, gone := group.Position{Offset: 90, Subscribed: true}, group.Position{Offset: 90}
 	workers, noWorkers := group.Position{Share: true, Subscribed: true}, group.Position{Share: true}
 	for name, tc := range map[string]struct {
@@ -18,7 +18,6 @@ func TestObservations(t *testing.T) {
 		want progress.Observation // without Position, End, Lag and Subscribed
 	}{
 		"no leader":           {member, nil, progress.Observation{Missing: true}},
-		"an earlier release":  {member, &answer{Records: 10}, progress.Observation{Missing: true}},
 		"a record":            {member, &answer{End: end, Records: 10, Timestamp: 2000}, progress.Observation{Waiting: true, Age: 7 * time.Second}},
 		"only markers":        {member, &answer{End: end, Records: 10}, progress.Observation{}},
 		"an open transaction": {member, &answer{End: end, Records: 10, Unstable: 10}, progress.Observation{Waiting: true, Blocked: true}},

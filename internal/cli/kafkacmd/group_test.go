@@ -118,8 +118,8 @@ state        Stable
 protocol     classic/range
 coordinator  2
 
-MEMBER  INSTANCE  CLIENT  HOST      ASSIGNED
-m-1     -         c       10.0.0.9  a:0,1 b:0
+MEMBER  INSTANCE  CLIENT-ID  HOST      ASSIGNED
+m-1     -         c          10.0.0.9  a:0,1 b:0
 
 TOPIC  PARTITION  COMMITTED  END  LAG  MEMBER
 a      0          5          9    4    m-1
@@ -149,9 +149,9 @@ func TestConsumerGroupTable(t *testing.T) {
 	if err := output.RenderTo(&out, d.memberTable); err != nil {
 		t.Fatal(err)
 	}
-	want := `MEMBER  INSTANCE  CLIENT  HOST  ASSIGNED  TARGET   PROTOCOL
-m-1     -         -       h     a:0       reached  classic
-m-2     -         -       h     -         a:1      consumer
+	want := `MEMBER  INSTANCE  CLIENT-ID  HOST  ASSIGNED  TARGET   PROTOCOL
+m-1     -         -          h     a:0       reached  classic
+m-2     -         -          h     -         a:1      consumer
 `
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)

@@ -22,9 +22,9 @@ func expectLayout(t *testing.T, s screen, in, want string) {
 
 func TestLeastUsefulColumnsAreLeftOut(t *testing.T) {
 	expectLayout(t, screen{}, nodes("down"), `
-ID  KAFKA                     PEER           RACK  LEADS  STATUS
-1   kafka-1.example.com:9092  10.0.0.1:7070  -     12     ready
-2   kafka-2.example.com:9092  10.0.0.2:7070  -     0      down
+NODE  KAFKA                     PEER           RACK  LEADS  STATE
+1     kafka-1.example.com:9092  10.0.0.1:7070  -     12     ready
+2     kafka-2.example.com:9092  10.0.0.2:7070  -     0      down
 `)
 	expectLayout(t, screen{Terminal: true, Width: 60}, nodes("down"), `
 NODE  KAFKA                     PEER           LEADS  STATE

@@ -9,9 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
@@ -26,7 +24,7 @@ type machine struct {
 	t           *testing.T
 	all         []*machine
 	skew, delay atomic.Int64
-	cut, old    atomic.Bool
+	cut         atomic.Bool
 	frozen      atomic.Bool
 	handler     atomic.Pointer[func(int32, []byte) ([]byte, error)]
 	stop        context.CancelFunc
@@ -57,13 +55,6 @@ func (m *machine) Peers() (ids []int32) {
 		}
 	}
 	return ids
-}
-
-func (m *machine) Node(id int32) (cluster.Node, bool) {
-	if m.all[id].old.Load() {
-		return cluster.Node{Level: featurelevel.Merges}, true
-	}
-	return cluster.Node{Level: featurelevel.Evidence}, true
 }
 
 func (m *machine) set(skew time.Duration) { m.skew.Store(int64(skew)) }
@@ -225,17 +216,6 @@ func TestNodesDown(t *testing.T) {
 		m[2].cut.Store(true)
 		time.Sleep(2 * maxRetry)
 		m[0].has(week, week, 0) // all that run
-	})
-}
-
-func TestPeersOfAnEarlierRelease(t *testing.T) {
-	withClocks(t, correct(3), func(_ *testing.T, m []*machine) {
-		m[2].old.Store(true)
-		m[0].set(week)
-		m[0].has(0, 0, week)
-		m[1].old.Store(true)
-		time.Sleep(2 * maxRetry)
-		m[0].has(week, week, 0)
 	})
 }
 

@@ -7,9 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
@@ -27,7 +25,6 @@ const (
 // Directory lists the other nodes. *peers.Directory is one.
 type Directory interface {
 	Peers() []int32
-	Node(id int32) (cluster.Node, bool)
 }
 
 // reading is the response to peers.KindClock, in Unix ms.
@@ -93,10 +90,7 @@ func (c *Clock) Run(ctx context.Context, ready chan<- struct{}) {
 // compare reads all clocks at once. It keeps no reading, so clocks that are wrong at different times never
 // form a majority.
 func (c *Clock) compare(ctx context.Context, old *state) *state {
-	known := slices.DeleteFunc(c.nodes.Peers(), func(id int32) bool {
-		n, _ := c.nodes.Node(id)
-		return n.Level < featurelevel.Evidence
-	})
+	known := c.nodes.Peers()
 	reachable := slices.DeleteFunc(slices.Clone(known), func(id int32) bool { return !c.net.Alive(id) })
 	before := c.uptime()
 	ms := offset(c.own().UnixMilli())

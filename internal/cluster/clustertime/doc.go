@@ -19,8 +19,7 @@
 // # Non-obvious
 //
 //   - Clocks are requested, because the round trip bounds a reading's error, while a delayed broadcast
-//     looks like a slow clock. The request changes nothing, so it needs only a peer whose binary
-//     supports feature level 7.
+//     looks like a slow clock. The request changes nothing, so it needs no feature level.
 //   - The lower bound is saved in peers.json, for a restart without peers.
 //   - A node saves how far and until when its clock was behind, and adds that to older files' times.
 package clustertime

@@ -7,20 +7,13 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// expiresSoon applies to nodes of release 0.2.0, which register no cluster.Renewal.
-const expiresSoon = 14 * 24 * time.Hour
-
 // expiringCertificates finds the nodes with a certificate or a CA that is due for renewal.
 func expiringCertificates(in *Input) []Finding {
 	var nodes []int32
 	var first cluster.Renewal
 	for _, id := range in.View.NodeIDList() {
-		s := in.registration(id).Security
-		next := s.Renewal
-		if next.Due.IsZero() {
-			next = cluster.Renewal{Due: s.Expires.Add(-expiresSoon), Expires: s.Expires}
-		}
-		if s.Expires.IsZero() || !in.Now.After(next.Due) {
+		next := in.registration(id).Security.Renewal
+		if next.Due.IsZero() || !in.Now.After(next.Due) {
 			continue
 		}
 		if nodes = append(nodes, id); len(nodes) == 1 || next.Expires.Before(first.Expires) {

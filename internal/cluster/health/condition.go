@@ -36,9 +36,8 @@ type Condition struct {
 	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
 	// Erasure is nil while its write-ahead log keeps --wal-max-age.
 	Erasure *LateErasure `json:"erasure,omitempty"`
-	// Problems are those on its board. Read them with problems, which also understands earlier versions.
+	// Problems are those on its board.
 	Problems []jobs.Problem `json:"problems,omitempty"`
-	released
 	// Settings is the newest change of a topic's or the brokers' configuration that it knows.
 	Settings cluster.Stamp `json:"settings,omitzero"`
 	// SettingsOutdated is set while it has missed such a change.
@@ -51,13 +50,11 @@ type Condition struct {
 	NotReady bool `json:"not_ready,omitempty"`
 	// CutOff is set while its Contact is ContactCutOff.
 	CutOff bool `json:"cut_off,omitempty"`
-	// Space is nil from versions that only send the next two fields.
+	// Space is nil until it has measured its disks.
 	Space *Space `json:"space,omitempty"`
-	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.
-	AmpleSpace bool `json:"ample_space,omitempty"`
 	// ScarceSpace is set while its tiered partitions should evict early.
 	ScarceSpace bool `json:"scarce_space,omitempty"`
-	// Etcd is nil without an embedded etcd, and from versions up to 0.2.0.
+	// Etcd is nil without an embedded etcd.
 	Etcd *EtcdMember `json:"etcd,omitempty"`
 	// Controller is the one that etcd names, while it reaches etcd.
 	Controller int32 `json:"controller,omitempty"`

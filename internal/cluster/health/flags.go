@@ -9,7 +9,7 @@ import (
 )
 
 // differingFlags finds the flags that should be the same on all nodes, and are not. That is only Info, because
-// every rolling change of a flag passes through it. Nodes of earlier releases publish no flags.
+// every rolling change of a flag passes through it.
 func differingFlags(in *Input) (found []Finding) {
 	flags := make(map[string]map[string][]int32) // nodes by flag and value
 	for _, n := range in.Nodes {

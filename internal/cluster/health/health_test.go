@@ -139,7 +139,7 @@ func TestFindingsQuoteNoGRPC(t *testing.T) {
 		w := newWorld()
 		w.do(t, "node 1")
 		c := Condition{EtcdFaults: []EtcdFault{{Member: "m", Why: cause, Down: true}}}
-		c.SetProblems([]jobs.Problem{{Kind: *jobs.Controller, Cause: cause}})
+		c.Problems = []jobs.Problem{{Kind: *jobs.Controller, Cause: cause}}
 		w.in.Conditions[1] = c
 		found := Assess(*w.input()).Findings
 		if len(found) != 2 || !strings.HasSuffix(found[0].What, "decisions: "+want) || !strings.HasSuffix(found[1].What, "instead: "+want) {

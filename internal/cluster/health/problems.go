@@ -15,7 +15,7 @@ import (
 func problems(in *Input) (found []Finding) {
 	var all []jobs.Problem
 	for id, c := range in.Conditions {
-		for _, p := range c.problems(id) {
+		for _, p := range c.Problems {
 			if len(p.Nodes) == 0 {
 				p.Nodes = []int32{id}
 			}

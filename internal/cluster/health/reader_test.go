@@ -3,7 +3,6 @@ package health
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -44,7 +43,7 @@ func checkHidden(t *testing.T, in *Input) {
 }
 
 // troubled returns a cluster in which everything that can name a topic or a group does.
-func troubled(t *testing.T, topic, group string, earlier bool) Input {
+func troubled(t *testing.T, topic, group string) Input {
 	w := newWorld()
 	for line := range strings.SplitSeq("node 1 store=s;node 2 rack=r;node 3 rack=r;node 4;topic @ partitions=8 rf=3;topic @-two partitions=1 rf=2;topic @-new partitions=1 rf=3 placed=no;"+
 		"away 4 1m;lag @/0 2;leaderless @/4;moving @/1;rollback 3;split @/2 5m;config @ @=@ remote.storage.enable=true;key topics/@ bad @;key assignments/@/0 bad @;key ops/move-@-0-1 bad;key shards/1 has @;"+
@@ -60,13 +59,11 @@ func troubled(t *testing.T, topic, group string, earlier bool) Input {
 		about := jobs.Partition(topic, 0)
 		about.Topic, about.Group, about.Mirror = topic, group, "east"
 		all = append(all, jobs.Problem{Kind: *k, Subjects: about, Cause: text, Advice: text, Amount: 1})
-		if !k.Scoped && k.Released == "" {
+		if !k.Scoped {
 			all = append(all, jobs.Problem{Kind: *k, Cause: text})
 		}
 	}
-	if c.SetProblems(all); earlier {
-		c.Problems = nil
-	}
+	c.Problems = all
 	c.ScarceSpace, c.OpenTransaction = true, &OpenTransaction{Topic: topic, Seconds: 9999}
 	for _, k := range blockedKinds {
 		c.Blocked = append(c.Blocked, Blocked{Topic: topic, Partition: -1, Why: k.why, Detail: text}, Blocked{Topic: topic, Why: k.why})
@@ -77,42 +74,36 @@ func troubled(t *testing.T, topic, group string, earlier bool) Input {
 
 // Nothing leaks if the text is the same whatever the hidden names are.
 func TestHiddenNamesLeaveNoTrace(t *testing.T) {
-	for _, earlier := range []bool{false, true} {
-		want := readBy(troubled(t, "payroll", "clerks", earlier), nobody)
-		for topic, group := range map[string]string{
-			"disk": `a "b`, "1": "group", "node": "x/y: z", "pay.eu": "two\nlines", "a-0": "$TOPIC", "topic": "%s", "_": Hidden, "0": `\`, strings.Repeat("x", 50): "ü (1), ",
-		} {
-			in := troubled(t, topic, group, earlier)
-			if got := readBy(in, nobody); got != want {
-				t.Fatalf("with topic %q and group %q:\n%s\nwant:\n%s", topic, group, got, want)
-			}
-			if all := readBy(in, nil); !strings.Contains(all, topic+"/0") {
-				t.Errorf("a reader with all rights misses %s: %s", topic, all)
-			}
+	want := readBy(troubled(t, "payroll", "clerks"), nobody)
+	for topic, group := range map[string]string{
+		"disk": `a "b`, "1": "group", "node": "x/y: z", "pay.eu": "two\nlines", "a-0": "$TOPIC", "topic": "%s", "_": Hidden, "0": `\`, strings.Repeat("x", 50): "ü (1), ",
+	} {
+		in := troubled(t, topic, group)
+		if got := readBy(in, nobody); got != want {
+			t.Fatalf("with topic %q and group %q:\n%s\nwant:\n%s", topic, group, got, want)
+		}
+		if all := readBy(in, nil); !strings.Contains(all, topic+"/0") {
+			t.Errorf("a reader with all rights misses %s: %s", topic, all)
 		}
 	}
 }
 
 func TestCauseNeedsAllSubjects(t *testing.T) {
 	reader := &Reader{func(r auth.Resource) bool { return strings.HasPrefix(r.Name, "open") }}
-	f := func(k *jobs.Kind, about jobs.Subjects, earlier, want bool) {
+	f := func(k *jobs.Kind, about jobs.Subjects, want bool) {
 		t.Helper()
-		var c Condition
-		if c.SetProblems([]jobs.Problem{{Kind: *k, Subjects: about, Cause: "the cause"}}); earlier {
-			c.Problems = nil
-		}
+		c := Condition{Problems: []jobs.Problem{{Kind: *k, Subjects: about, Cause: "the cause"}}}
 		found := problems(&Input{Conditions: map[int32]Condition{1: c}, Reader: reader, Snapshot: Snapshot{View: new(cluster.View)}})
 		expect.That(len(found), strings.HasSuffix(found[0].What, ": the cause")).Is(t, 1, want)
 	}
 	open := jobs.Partition("open", 0)
-	f(jobs.Compaction, open, false, true)
-	f(jobs.Compaction, open, true, false)
-	f(jobs.Compaction, jobs.Subjects{Partitions: []string{"open/0", "closed/0"}}, false, false)
-	f(jobs.EtcdAlarm, jobs.Subjects{}, false, true)
-	f(jobs.Controller, jobs.Subjects{}, false, false)
-	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "open", Mentions: []string{"open-letters"}}, false, true)
-	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "open", Mentions: []string{"closed"}}, false, false)
-	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "closed"}, false, false)
+	f(jobs.Compaction, open, true)
+	f(jobs.Compaction, jobs.Subjects{Partitions: []string{"open/0", "closed/0"}}, false)
+	f(jobs.EtcdAlarm, jobs.Subjects{}, true)
+	f(jobs.Controller, jobs.Subjects{}, false)
+	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "open", Mentions: []string{"open-letters"}}, true)
+	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "open", Mentions: []string{"closed"}}, false)
+	f(jobs.DeadLetters, jobs.Subjects{Partitions: open.Partitions, Group: "closed"}, false)
 
 	long := strings.Repeat("x", 70)
 	id, op := reader.Op("move-"+long[:60]+"-0-1f", cluster.Op{Kind: cluster.OpMove, Topic: long, Reason: "why"})
@@ -121,37 +112,12 @@ func TestCauseNeedsAllSubjects(t *testing.T) {
 	expect.That(id, op.Topic, op.Reason).Is(t, "mine", "open", "why")
 }
 
-// The scripts show that the fields of earlier versions are read. Here they must say what Problems says.
-func TestEarlierVersionsGetEveryKind(t *testing.T) {
+func TestEveryPlaceholderIsFilled(t *testing.T) {
 	for _, k := range jobs.Table {
-		p := jobs.Problem{Kind: *k, Cause: "cause", Count: 1, Amount: 7, Seconds: 60}
-		switch field, _, _ := strings.Cut(k.Released, " "); {
-		case field == "status_error":
-			p.Key, p.Seconds = "status/1", 0
-		case field == "scarce":
-			p.Cause, p.Seconds = "", 0
-		case field != "":
-			p.Subjects = jobs.Partition("t", 0)
-			p.Topic, p.Group, p.Mirror = "t", "g", "t"
-		}
-		var sent, got Condition
-		sent.SetProblems([]jobs.Problem{p})
-		data, err := json.Marshal(sent.released)
-		expect.NoError(t, err)
-		expect.NoError(t, json.Unmarshal(data, &got))
-		assess := func(c Condition) []Finding {
-			return problems(&Input{Now: now, Conditions: map[int32]Condition{1: c}, Snapshot: Snapshot{View: new(cluster.View)}})
-		}
-		want, have := assess(sent), assess(got)
-		if k.Released == "" && !strings.HasPrefix(k.What, jobs.JobPrefix) { // they show a new kind as a job
-			if len(have) != 1 || have[0].Severity == Info != (want[0].Severity == Info) {
-				t.Errorf("%s arrives as %+v", k.Name, have)
-			}
-		} else if !reflect.DeepEqual(have, want) {
-			t.Errorf("%s:\ngot  %+v\nwant %+v", data, have, want)
-		}
-		if strings.Contains(fmt.Sprint(want, have), "$") {
-			t.Errorf("%s has an unknown placeholder: %v", k.Name, want)
+		c := Condition{Problems: []jobs.Problem{{Kind: *k, Subjects: jobs.Partition("t", 0), Cause: "cause", Count: 1, Amount: 7, Seconds: 60}}}
+		found := problems(&Input{Now: now, Conditions: map[int32]Condition{1: c}, Snapshot: Snapshot{View: new(cluster.View)}})
+		if len(found) != 1 || strings.Contains(fmt.Sprint(found), "$") {
+			t.Errorf("%s gives %v", k.Name, found)
 		}
 	}
 }

@@ -160,14 +160,14 @@ func (in *Input) leftAbove(size int32) (left []string) {
 }
 
 // caKeyCopied reports whether all holders of the CA's key have ids up to size, and the running ones,
-// at least one, have fetched the key. Nodes of 0.2.0 register neither a Renewal nor HasCAKey.
+// at least one, have fetched the key.
 func (in *Input) caKeyCopied(size int32) (copied bool) {
 	if in.View.Security == nil {
 		return false
 	}
 	for _, id := range in.View.Security.Holders {
 		n, registered := in.View.Nodes[id]
-		if id > size || registered && !n.Security.HasCAKey && !n.Security.Renewal.Due.IsZero() {
+		if id > size || registered && !n.Security.HasCAKey {
 			return false
 		}
 		copied = copied || registered

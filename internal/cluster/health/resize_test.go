@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
@@ -23,7 +22,7 @@ func TestPlanResize(t *testing.T) {
 			emptied(in)
 			in.node(4).Security.HasCAKey = true
 			in.View.Security = &cluster.Security{Holders: []int32{id}}
-			in.View.Nodes = map[int32]cluster.Node{id: {Security: cluster.NodeSecurity{HasCAKey: fetched, Renewal: cluster.Renewal{Due: time.Unix(1, 0)}}}}
+			in.View.Nodes = map[int32]cluster.Node{id: {Security: cluster.NodeSecurity{HasCAKey: fetched}}}
 		}
 	}
 	for _, tc := range []struct {

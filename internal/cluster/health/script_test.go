@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/units"
 )
 
@@ -122,6 +123,7 @@ func (w *world) do(t *testing.T, line string) string {
 	case "certificate": // a node is secured, with a certificate that is valid so long
 		n := v.Nodes[number(t, args[0])]
 		n.Security = cluster.NodeSecurity{Expires: now.Add(span(t, args[1])), Plaintext: opts["plaintext"] != "", ReportOnly: opts["report-only"] != ""}
+		n.Security.Renewal = cluster.Renewal{Due: n.Security.Expires.Add(-14 * 24 * time.Hour), Expires: n.Security.Expires}
 		if n.Security.ReloadError = opts["reload-error"]; opts["due"] != "" {
 			n.Security.Renewal = cluster.Renewal{File: "clients.pem", Subject: "CN=clients", Due: now.Add(span(t, opts["due"])), Expires: now.Add(2 * time.Hour)}
 		}
@@ -227,6 +229,12 @@ func (w *world) do(t *testing.T, line string) string {
 		var c Condition
 		if err := json.Unmarshal([]byte(args[1]), &c); err != nil {
 			t.Fatal(err)
+		}
+		for i, p := range c.Problems {
+			if p.What == "" { // only the name of its row is given
+				row := slices.IndexFunc(jobs.Table, func(k *jobs.Kind) bool { return k.Name == p.Name })
+				c.Problems[i].Kind = *jobs.Table[row]
+			}
 		}
 		w.in.Conditions[number(t, args[0])] = c
 	case "may-stop":

@@ -29,7 +29,7 @@ func security(in *Input) (found []Finding) {
 	}
 	if _, ignoring := in.View.GroupReaders(); len(ignoring) > 0 && in.DeniesGroups {
 		severity := Degraded
-		if in.View.Level.Level < featurelevel.TokenGroups { // as in earlier releases, and the remedy is not available yet
+		if in.View.Level.Level < featurelevel.TokenGroups { // the remedy is not available yet
 			severity = Info
 		}
 		found = append(found, Finding{

@@ -10,9 +10,10 @@ type Space struct {
 	FewInodes bool  `json:"few_inodes,omitempty"`
 }
 
-// SetSpace also sets the fields that earlier versions read.
+// SetSpace sets Space and ScarceSpace.
 func (c *Condition) SetSpace(s Space) {
-	c.Space, c.ScarceSpace, c.AmpleSpace = &s, s.Level >= diskspace.Scarce, s.Level == diskspace.Full
+	c.Space = &s
+	c.ScarceSpace = s.Level >= diskspace.Scarce
 }
 
 // details continues the text of a node-full finding. s may be nil.

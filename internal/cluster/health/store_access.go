@@ -1,7 +1,7 @@
 package health
 
 // StoreAccess is what a node knows about its access to tiered storage. It is empty while nothing is in
-// doubt, and from earlier versions.
+// doubt.
 type StoreAccess string
 
 // The values of StoreAccess.

@@ -188,9 +188,6 @@ func (r *Registrar) look(ctx context.Context, pace *statusPace) time.Duration {
 		pace.wrote(now, session, status, self, what)
 		what = neither
 	}
-	if err := pace.writer.Refresh(ctx); err != nil {
-		r.Logger.Debug("the copy of the status could not be written", "err", err)
-	}
 	switch {
 	case len(status.Moving) > 0, len(status.RolledBack) > 0, status.MovesShard():
 		return statusPause // nobody tells when a group has arrived or recovered

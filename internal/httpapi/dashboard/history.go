@@ -79,7 +79,7 @@ func (d *Dashboard) histories(ctx context.Context, nodes []health.Node, hour boo
 	defer cancel()
 	path := "/api/dashboard/history"
 	if hour {
-		path = "/api/dashboard/hour" // not a parameter, which an earlier release would ignore
+		path = "/api/dashboard/hour"
 	}
 	histories := make([][]Figures, len(nodes))
 	var wg sync.WaitGroup

@@ -60,7 +60,7 @@ type topicTraffic struct {
 	topic string
 }
 
-// clusterTraffic leaves out the nodes that do not respond, or are of an earlier release.
+// clusterTraffic leaves out the nodes that do not respond.
 func (d *Dashboard) clusterTraffic(ctx context.Context, topic string) (any, error) {
 	asking, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()

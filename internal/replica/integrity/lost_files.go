@@ -11,7 +11,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -105,13 +104,12 @@ func (in *Service) checkCopies(r copiesRequest) (reply copiesReply, err error) {
 }
 
 // MissingCopies has the other live nodes confirm that they still have the files of a node's partitions, and
-// returns an obstacle for each that does not. Versions that cannot check are trusted.
+// returns an obstacle for each that does not.
 func (in *Service) MissingCopies(ctx context.Context, node int32) []health.Obstacle {
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(append(in.Peers.Peers(), in.Self), func(id int32) bool {
-		known, _ := in.Peers.Node(id)
-		return id == node || id != in.Self && (!in.Peers.Alive(id) || known.Level < featurelevel.Evidence)
+		return id == node || id != in.Self && !in.Peers.Alive(id)
 	})
 	found := make([]health.Obstacle, len(others))
 	var wg sync.WaitGroup

@@ -26,7 +26,7 @@ func (c *comparison) layouts(ctx context.Context) (all map[uint64]partition.Layo
 	err = c.askAll(ctx, func(*verified) verifyRequest { return verifyRequest{Layout: true} })
 	all = make(map[uint64]partition.Layout)
 	for _, r := range c.replicas {
-		if r.reply.Layout != nil { // else it runs a version that compacts nothing
+		if r.reply.Layout != nil {
 			all[r.ID] = *r.reply.Layout
 			compacted = max(compacted, r.reply.Layout.CompactedUpTo)
 		}
@@ -125,7 +125,7 @@ func (c *comparison) values(ctx context.Context, from, to int64) (map[uint64]seg
 			sums[r.ID] = *r.reply.Values
 			c.v.so.Bytes += r.reply.Values.Bytes
 		} else if err == nil {
-			err = c.incomplete(r.Replica, "it runs a version that can't compare compacted topics")
+			err = c.incomplete(r.Replica, "it has not reported its last values")
 		}
 	}
 	return sums, err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -135,7 +134,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 	own.Served = m.compareMetadata(now)
 	links := m.Host.Net().Links()
 	m.compareDials(links, now)
-	own.SetProblems(m.Board.Problems())
+	own.Problems = m.Board.Problems()
 	m.measureStore(&own)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.Aside = m.decideAside(own, now)
@@ -162,7 +161,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration, stalledPe
 		if l.Impaired {
 			own.Impaired = append(own.Impaired, l.Node)
 		}
-		if n := m.Store.View().Nodes[l.Node]; n.State == cluster.StateReady && n.Level >= featurelevel.Evidence && !l.Impaired && !m.InContact(l.Node) {
+		if n := m.Store.View().Nodes[l.Node]; n.State == cluster.StateReady && !l.Impaired && !m.InContact(l.Node) {
 			unheard[l.Node] = c.unheard[l.Node] + 1
 		}
 		if unheard[l.Node] >= unheardLooks {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -138,7 +137,7 @@ func (m *Monitor) checkSpace() health.Space {
 	return health.Space{Level: max(data.Level, wal.Level), Spare: spare, FewInodes: data.FewInodes || wal.FewInodes}
 }
 
-// collectSpace notes which nodes are short of space. etcd speaks for a peer that reports no level, but only
+// collectSpace notes which nodes are short of space. etcd speaks for a peer that has not reported, but only
 // while it is reachable: otherwise the peer's recovery would go unseen.
 func (m *Monitor) collectSpace(own health.Space) {
 	short, reports := map[int32]health.Space{m.Self: own}, m.slow.conditions(time.Now())
@@ -146,10 +145,8 @@ func (m *Monitor) collectSpace(own health.Space) {
 		switch c := reports[id]; {
 		case c.Space != nil:
 			short[id] = *c.Space
-		case m.Store.View().Nodes[id].State == cluster.StateFull && !c.AmpleSpace && m.Store.Connected():
+		case m.Store.View().Nodes[id].State == cluster.StateFull && m.Store.Connected():
 			short[id] = health.Space{Level: diskspace.Low}
-		case c.ScarceSpace:
-			short[id] = health.Space{Level: diskspace.Scarce, Spare: math.MaxInt64}
 		}
 		if short[id].Level < m.Disks.of(id).Level {
 			m.Host.RetryFollowers()

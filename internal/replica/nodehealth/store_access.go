@@ -1,9 +1,17 @@
 package nodehealth
 
 import (
+	"slices"
+
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
 )
+
+// storeFailures are the problems that put a node's access to the store in doubt.
+var storeFailures = []*jobs.Kind{
+	jobs.StoreLost, jobs.StoreRead, jobs.StoreUpload, jobs.StoreDelete, jobs.StoreEvict,
+	jobs.StoreHanging, jobs.StoreUnreachable, jobs.StoreLimited, jobs.StoreApart,
+}
 
 // measureStore has the store probed while this node's requests fail, or a peer lacks the store.
 // own has its problems already.
@@ -16,7 +24,8 @@ func (m *Monitor) measureStore(own *health.Condition) {
 	}
 	trials, worse := m.CompareStore(problems, others)
 	own.StoreTrials = trials
-	own.StoreAccess = m.ProbeStore(doubt || len(own.Store)+len(trials) > 0)
+	failing := slices.ContainsFunc(storeFailures, func(k *jobs.Kind) bool { return has(*own, k) })
+	own.StoreAccess = m.ProbeStore(doubt || failing || len(trials) > 0)
 	if worse || has(*own, jobs.StoreMinority) {
 		own.StoreAccess = health.StoreLacking
 	}

@@ -13,8 +13,6 @@
 //     committed after them.
 //   - A leader releases the entries that only refusing followers lack, once a snapshot covers them. Those followers
 //     remove the segments below its log start, and fetch the rest if it fits.
-//   - Earlier releases report no disk level, so their state in etcd counts. Their leaders release nothing early, so a
-//     refusing follower requests the log start, and follows again when that has risen.
 //   - Segments, transfers, repairs, compaction and new log files stop at a floor. The embedded etcd's log files have 1
 //     MiB instead of 64 MB, so that one fits into it.
 //   - The write-ahead log keeps its own reserve, because pkg/replication works without a ledger. A node that has
