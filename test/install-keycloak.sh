@@ -2,7 +2,7 @@
 # Installs a pinned Keycloak into the user's cache unless it is there, and prints the path of its start
 # script. It needs Java 25 and Maven 3.10.
 set -euo pipefail
-version=26.8.4
+version=26.7.3
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman
 dir=$cache/keycloak-$version
 if [ ! -e "$dir/installed" ]; then
