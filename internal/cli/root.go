@@ -108,10 +108,14 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	root.InitDefaultVersionFlag()
 	root.SetVersionTemplate(currentVersion().String() + "\n")
 	eachCommand(root, func(cmd *cobra.Command) {
-		cmd.InitDefaultHelpFlag() // unless it is wrapped, the help shows it as --help[=true|false]
 		flagvalue.Wrap(cmd.Flags())
 		acceptAliases(cmd)
 		explainErrors(cmd)
+	})
+	printHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		flagvalue.Wrap(cmd.Flags()) // cobra adds --help late, and unwrapped it is shown as --help[=true|false]
+		printHelp(cmd, args)
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", cmdutil.HelpWidth())))
 	return root

@@ -1,9 +1,7 @@
 package clusterfile
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Format writes the document without passwords. Equal documents give equal bytes.
@@ -27,11 +26,7 @@ func (d *Document) Format() ([]byte, error) {
 	putSection(top, "users", d.users, strings.Compare, func(name string, _ user) *yaml.Node { return named(userText(name)) })
 	putSection(top, "acls", operationsOf(d.acls), byPrincipal, formatACL)
 	putSection(top, "quotas", d.quotas, byPath, formatQuota)
-	var out bytes.Buffer
-	enc := yaml.NewEncoder(&out)
-	enc.SetIndent(2)
-	err := errors.Join(enc.Encode(top), enc.Close())
-	return out.Bytes(), err
+	return textio.FormatYAML(top)
 }
 
 func byPrincipal(a, b auth.ACL) int {

@@ -11,6 +11,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
+// FormatYAML writes a document with two spaces of indentation, and folds no long value.
+func FormatYAML(doc *yaml.Node) ([]byte, error) {
+	return yaml.Dump(doc, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
+}
+
 // ParseYAML returns the content of a file with one document, or nil if it has only comments.
 func ParseYAML(data []byte) (*yaml.Node, error) {
 	text, err := Decode(data)

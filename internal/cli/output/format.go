@@ -89,16 +89,11 @@ func EncodeYAML(w io.Writer, value any) error {
 		return err
 	}
 	blockStyle(&doc)
-	buf.Reset()
-	enc := yaml.NewEncoder(&buf)
-	enc.SetIndent(2)
-	if err := enc.Encode(&doc); err != nil {
+	text, err := textio.FormatYAML(&doc)
+	if err != nil {
 		return err
 	}
-	if err := enc.Close(); err != nil {
-		return err
-	}
-	_, err := w.Write(textio.PrintableJSON(buf.Bytes())) // double quotes take JSON's escapes
+	_, err = w.Write(textio.PrintableJSON(text)) // double quotes take JSON's escapes
 	return err
 }
 
