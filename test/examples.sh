@@ -11,7 +11,7 @@ for example in "${EXAMPLES:-$top}"/pkg/*/example_test.go; do
 	mkdir "$work/$package"
 	cp "$example" "$work/$package/"
 done
-cp "$top/go.mod" "$top/go.sum" "$work/"
 cd "$work"
-go mod edit -module example.com/program -require github.com/raftsman/raftsman@v0.0.0 -replace "github.com/raftsman/raftsman=$top"
+go mod init example.com/program
+go work init . "$top" # unlike a replacement, a workspace shares the build cache
 go test "$@" ./...

@@ -171,7 +171,7 @@ func browsesOneTopic(s *site, b *browser, home string) {
 	// The browser caches a password in an address as it caches one from its prompt.
 	b.run(chromedp.Navigate("about:blank"))
 	devtools(b, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: network.Headers{}})
-	b.run(chromedp.Navigate("https://reader:"+viewerPassword+"@"+s.HTTP[0]+"/whoami"))
+	b.run(chromedp.Navigate("https://reader:" + viewerPassword + "@" + s.HTTP[0] + "/whoami"))
 	b.open(home + "/")
 	b.sees("[data-key=copies] [data-title=Records]", "250")
 	if page := eval[string](b, "document.body.innerText"); regexp.MustCompile(`orders|Nodes|Access|etcd`).MatchString(page) {
