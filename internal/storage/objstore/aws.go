@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/smithy-go/logging"
 	"github.com/minio/minio-go/v7"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -25,12 +25,8 @@ import (
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
-const (
-	// issuerTimeout ends a request for credentials, such as one to STS.
-	issuerTimeout = 5*time.Second + dial.LookupAllowance
-	// renewBefore is how long before their expiry credentials are renewed.
-	renewBefore = 5 * time.Minute
-)
+// issuerTimeout ends a request for credentials, such as one to STS.
+const issuerTimeout = 5*time.Second + dial.LookupAllowance
 
 // awsConfig is what AWS's config package has found in the environment and the shared files.
 type awsConfig struct {
@@ -38,17 +34,36 @@ type awsConfig struct {
 	env     config.EnvConfig
 	profile config.SharedConfig
 	roots   *x509.CertPool
+
+	processTimeout time.Duration
 }
 
 // loadAWS reads files, but not the network. region is for STS if the configuration has none.
 // A processTimeout of 0 lets a credential_process wait for a person.
 func loadAWS(region string, processTimeout time.Duration) (c awsConfig, err error) {
+	c.processTimeout = processTimeout
 	c.env, err = config.NewEnvConfig()
 	if err != nil {
 		return c, fmt.Errorf("read the AWS variables: %w", err)
 	}
-	if err := checkAWSInputs(c.env); err != nil {
+	if !c.env.Credentials.HasKeys() && os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_SECRET_ACCESS_KEY") != "" {
+		return c, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
+	}
+	files := awsFilesOf(c.env)
+	c.profile, err = files.readProfile(c.env)
+	if err != nil {
 		return c, err
+	}
+	if c.profile.Profile == "" {
+		files = awsFiles{}
+	}
+	if c.profile.Profile == "" && os.Getenv("AWS_PROFILE") != "" { // the config package insists on that profile
+		empty, err := emptyProfile(c.env.SharedConfigProfile)
+		if err != nil {
+			return c, err
+		}
+		defer empty.Close()
+		files.credentials = fmt.Sprint("/dev/fd/", empty.Fd())
 	}
 	c.roots = publicca.System().Clone() // the config package adds the CA bundle
 	client := awshttp.NewBuildableClient().WithTimeout(issuerTimeout).WithTransportOptions(func(t *http.Transport) {
@@ -60,71 +75,45 @@ func loadAWS(region string, processTimeout time.Duration) (c awsConfig, err erro
 		config.WithHTTPClient(client),
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
 		config.WithDefaultRegion(cmp.Or(region, fallbackRegion)),
-		config.WithCredentialsCacheOptions(renewEarly),
+		config.WithSharedConfigFiles([]string{files.config}),
+		config.WithSharedCredentialsFiles([]string{files.credentials}),
+		config.WithLogger(logging.Nop{}),
 		config.WithProcessCredentialOptions(func(o *processcreds.Options) { o.Timeout = cmp.Or(processTimeout, -1) }),
 	}
-	if c.env.CustomCABundle != "" {
-		cas, _, err := pki.ReadFile(textio.ExpandHome(c.env.CustomCABundle)).CAs()
+	if bundle := cmp.Or(c.env.CustomCABundle, c.profile.CustomCABundle); bundle != "" {
+		cas, _, err := pki.ReadFile(textio.ExpandHome(bundle)).CAs()
 		if err != nil {
-			return c, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+			return c, fmt.Errorf("AWS_CA_BUNDLE, or the AWS profile's ca_bundle: %w", err)
 		}
-		options = append(options, func(o *config.LoadOptions) error { // each load needs its own reader
-			o.CustomCABundle = bytes.NewReader(pki.EncodeCertificates(cas...))
-			return nil
-		})
+		options = append(options, config.WithCustomCABundle(bytes.NewReader(pki.EncodeCertificates(cas...))))
 	}
-	err = c.load(options)
-	if err == nil && c.profilePrecedesPodRole() {
-		err = c.load(append(options, config.WithSharedConfigProfile(c.profile.Profile)))
+	if c.usesProfile() { // named, it precedes a web identity, which Kubernetes puts into the environment unasked
+		options = append(options, config.WithSharedConfigProfile(c.profile.Profile))
 	}
+	c.Config, err = config.LoadDefaultConfig(context.Background(), options...)
 	if err != nil {
 		return c, fmt.Errorf("read the AWS configuration: %w", err)
 	}
 	if aws.IsCredentialsProvider(c.Credentials, (*processcreds.Provider)(nil)) {
-		c.Credentials = aws.NewCredentialsCache(credentialProcess(c.profile.CredentialProcess, processTimeout), renewEarly)
+		c.Credentials = aws.NewCredentialsCache(credentialProcess(c.profile.CredentialProcess, processTimeout))
 	}
 	return c, nil
 }
 
-func renewEarly(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }
-
-func (c *awsConfig) load(options []func(*config.LoadOptions) error) (err error) {
-	c.Config, err = config.LoadDefaultConfig(context.Background(), options...)
-	for _, source := range c.ConfigSources {
-		if profile, ok := source.(config.SharedConfig); ok {
-			c.profile = profile
-		}
-	}
-	return err
-}
-
-// profilePrecedesPodRole reports whether the config package has passed over the profile's credentials
-// for a web identity, which Kubernetes puts into the environment unasked.
-func (c awsConfig) profilePrecedesPodRole() bool {
+// usesProfile reports whether the credentials are the profile's, and not the environment's or the machine's.
+func (c awsConfig) usesProfile() bool {
 	p := c.profile
-	hasOwn := p.Credentials.HasKeys() || cmp.Or(p.CredentialProcess, p.SourceProfileName, p.CredentialSource, p.SSOAccountID) != ""
-	return hasOwn && c.env.WebIdentityTokenFilePath != "" && !c.env.Credentials.HasKeys()
+	hasOwn := p.Credentials.HasKeys() || cmp.Or(p.CredentialProcess, p.RoleARN, p.SSOAccountID, p.LoginSession) != ""
+	return hasOwn && !c.env.Credentials.HasKeys()
 }
 
-// checkAWSInputs refuses what the config package would skip in silence, to go on with another identity.
-func checkAWSInputs(env config.EnvConfig) error {
-	if !env.Credentials.HasKeys() && os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_SECRET_ACCESS_KEY") != "" {
-		return errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
+// reload returns a provider with an empty cache, from the files as they are now.
+func (c awsConfig) reload() (aws.CredentialsProvider, error) {
+	next, err := loadAWS(c.Region, c.processTimeout)
+	if err == nil && c.usesProfile() && !next.usesProfile() { // a file that is being rewritten must not yield to the machine's role
+		return nil, fmt.Errorf("AWS profile %s no longer has credentials", c.profile.Profile)
 	}
-	for _, file := range []struct{ named, standard string }{
-		{env.SharedConfigFile, config.DefaultSharedConfigFilename()},
-		{env.SharedCredentialsFile, config.DefaultSharedCredentialsFilename()},
-	} {
-		name := cmp.Or(file.named, file.standard)
-		data, err := os.ReadFile(name)
-		if file.named != "" && errors.Is(err, fs.ErrPermission) && !env.Credentials.HasKeys() {
-			return fmt.Errorf("read the AWS configuration: %w", err)
-		}
-		if bytes.HasPrefix(data, []byte("\ufeff")) || bytes.IndexByte(data, 0) >= 0 {
-			return fmt.Errorf("%s is UTF-16 or has a byte order mark, which AWS's tools do not read: save it as plain UTF-8", name)
-		}
-	}
-	return nil
+	return next.Credentials, err
 }
 
 // s3Endpoint returns "" for Amazon's.

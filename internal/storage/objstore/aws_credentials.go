@@ -16,33 +16,47 @@ import (
 
 // AWSCredentials reads the AWS configuration, and returns a function for the keys that an S3 store would use.
 // That fetches them at its first call, renews those that expire, and may be called concurrently.
+// After a refusal, call AWSCredentials again for the keys that the files have then.
 func AWSCredentials(processTimeout time.Duration) (func() (aws.Credentials, error), error) {
 	c, err := loadAWS("", processTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return (&awsCredentials{provider: c.Credentials}).get, nil
+	return newAWSCredentials(c).get, nil
 }
 
-// searchPause is the least time between two requests for credentials.
-const searchPause = 5 * time.Second
+const (
+	// searchPause is the least time between two requests for credentials.
+	searchPause = 5 * time.Second
+	// reloadBefore is how long before their expiry credentials are sought with a new provider. The old one may be
+	// pausing after a failure, which it hides by returning its last keys, even expired ones.
+	reloadBefore = time.Minute
+)
 
-// awsCredentials spares an issuer that fails, and hands its credentials to the S3 client.
+// awsCredentials spares the issuer, and hands its credentials to the S3 client.
 type awsCredentials struct {
-	provider aws.CredentialsProvider
+	reload func() (aws.CredentialsProvider, error)
 	// optional is set if nothing is configured and the machine may have no role. After a failure,
 	// requests are then anonymous until the store refuses one.
 	optional bool
 
-	mu        sync.Mutex
-	value     aws.Credentials // the last that were issued
-	err       error           // stands until retryAt
-	retryAt   time.Time
-	anonymous bool
+	mu         sync.Mutex
+	provider   aws.CredentialsProvider
+	value      aws.Credentials // the last that were issued
+	err        error           // stands until retryAt
+	retryAt    time.Time
+	wasRefused bool // since the last request for credentials
+	anonymous  bool
 }
 
-func newS3Credentials(provider aws.CredentialsProvider) *awsCredentials {
-	return &awsCredentials{provider: provider, optional: aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil))}
+func newAWSCredentials(c awsConfig) *awsCredentials {
+	return &awsCredentials{reload: c.reload, provider: c.Credentials}
+}
+
+func newS3Credentials(c awsConfig) *awsCredentials {
+	s3 := newAWSCredentials(c)
+	s3.optional = aws.IsCredentialsProvider(c.Credentials, (*ec2rolecreds.Provider)(nil))
+	return s3
 }
 
 func (c *awsCredentials) get() (aws.Credentials, error) {
@@ -51,25 +65,41 @@ func (c *awsCredentials) get() (aws.Credentials, error) {
 	if c.anonymous || time.Now().Before(c.retryAt) {
 		return c.value, c.err
 	}
-	value, err := c.provider.Retrieve(context.Background())
-	if err == nil && !value.HasKeys() {
-		err = errors.New("the issuer has sent no keys")
-	}
-	left := time.Until(c.value.Expires.Add(renewBefore)) // the cache has moved Expires forward
-	switch {
-	case err == nil:
-		c.value, c.err = value, nil
-		if value.Expired() && time.Until(value.Expires) > -renewBefore { // valid, but due for renewal at once
-			c.retryAt = time.Now().Add(searchPause)
-		}
-	case left > 0: // requests wait for each attempt, so attempts are rare while much time is left
-		c.retryAt = time.Now().Add(min(max(left/4, searchPause), left))
-	default:
+	hadExpired := c.value.Expired()
+	err := c.renewLocked()
+	c.wasRefused = false
+	c.err = nil
+	if err != nil && (!c.value.HasKeys() || c.value.Expired()) { // valid keys outlast a failure
 		c.err = fmt.Errorf("no credentials were found: %w", withoutOutput(err))
-		c.retryAt = time.Now().Add(searchPause)
 		c.anonymous = c.optional && !c.value.HasKeys()
 	}
+	c.retryAt = time.Now().Add(searchPause)
+	if c.value.CanExpire && !hadExpired && c.value.Expires.Before(c.retryAt) { // their expiry ends one pause early
+		c.retryAt = c.value.Expires
+	}
 	return c.value, c.err
+}
+
+// renewLocked changes nothing if it fails. Keys that look expired when they are issued are left to the store to judge.
+func (c *awsCredentials) renewLocked() (err error) {
+	provider := c.provider
+	expiring := c.value.CanExpire && time.Until(c.value.Expires) < reloadBefore
+	if expiring || c.wasRefused || c.err != nil {
+		provider, err = c.reload()
+		if err != nil {
+			return err
+		}
+	}
+	value, err := provider.Retrieve(context.Background())
+	if err != nil {
+		return err
+	}
+	if !value.HasKeys() {
+		return errors.New("the issuer has sent no keys")
+	}
+	c.provider = provider
+	c.value = value
+	return nil
 }
 
 // withoutOutput replaces the error that quotes what a credential_process has printed, secrets included.
@@ -94,7 +124,7 @@ func (c *awsCredentials) RetrieveWithCredContext(*credentials.CredContext) (cred
 	return c.Retrieve()
 }
 
-// IsExpired implements credentials.Provider. It turns the S3 client's cache off, since the provider has one.
+// IsExpired implements credentials.Provider. It turns the S3 client's cache off, since get has one.
 func (c *awsCredentials) IsExpired() bool { return true }
 
 // current returns the last credentials without renewing them.
@@ -108,6 +138,7 @@ func (c *awsCredentials) current() aws.Credentials {
 func (c *awsCredentials) refused() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.wasRefused = true
 	c.anonymous = false
 	switch {
 	case c.err != nil:

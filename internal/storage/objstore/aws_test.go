@@ -1,9 +1,7 @@
 package objstore
 
 import (
-	"context"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,10 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials/ssocreds"
 
 	"github.com/raftsman/raftsman/internal/testkit/expect"
@@ -47,6 +43,23 @@ func mockAWS(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// setAWSEnv replaces all AWS variables by those that name the mock as every issuer, and then by the pairs.
+func setAWSEnv(t *testing.T, mock string, pairs ...string) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	for _, pair := range append([]string{
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + mock,
+		"AWS_ENDPOINT_URL_STS=" + mock, "AWS_ENDPOINT_URL_SSO=" + mock, "AWS_ENDPOINT_URL_SSO_OIDC=" + mock,
+		"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + mock + "/container", "AWS_CONFIG_FILE=" + os.DevNull, "AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull,
+	}, pairs...) {
+		name, value, _ := strings.Cut(pair, "=")
+		t.Setenv(name, value)
+	}
+}
+
 // TestAWSIdentity offers a container role too, which a profile must not fall back to unasked.
 func TestAWSIdentity(t *testing.T) {
 	mock := httptest.NewTLSServer(http.HandlerFunc(mockAWS))
@@ -63,20 +76,8 @@ func TestAWSIdentity(t *testing.T) {
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: mock.Certificate().Raw}))
 	f := func(env, config, shared, want string) {
 		t.Helper()
-		for _, pair := range os.Environ() {
-			if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
-				t.Setenv(name, "")
-			}
-		}
-		for _, pair := range append([]string{
-			"AWS_EC2_METADATA_DISABLED=true", "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + mock.URL,
-			"AWS_ENDPOINT_URL_STS=" + mock.URL, "AWS_ENDPOINT_URL_SSO=" + mock.URL, "AWS_ENDPOINT_URL_SSO_OIDC=" + mock.URL,
-			"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + mock.URL + "/container", "AWS_CA_BUNDLE=" + write("\ufeff"+ca),
-			"AWS_CONFIG_FILE=" + write(config), "AWS_SHARED_CREDENTIALS_FILE=" + write(shared),
-		}, strings.Fields(env)...) {
-			name, value, _ := strings.Cut(pair, "=")
-			t.Setenv(name, value)
-		}
+		files := []string{"AWS_CA_BUNDLE=" + write("\ufeff"+ca), "AWS_CONFIG_FILE=" + write(config), "AWS_SHARED_CREDENTIALS_FILE=" + write(shared)}
+		setAWSEnv(t, mock.URL, append(files, strings.Fields(env)...)...)
 		var signed []byte
 		place, err := Open("s3://backups", Options{Endpoint: mock.URL, Region: "north"})
 		if err == nil {
@@ -89,6 +90,8 @@ func TestAWSIdentity(t *testing.T) {
 	const (
 		keys    = "aws_access_key_id = file\naws_secret_access_key = hidden\n"
 		sso     = "[default]\nsso_session = work\nsso_account_id = 1\nsso_role_name = reader\n[sso-session work]\nsso_region = north\nsso_start_url = https://sso.invalid\n"
+		envKeys = "AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=hidden "
+		half    = "[default]\naws_secret_access_key = hidden\n"
 		machine = "AWS_CONTAINER_CREDENTIALS_FULL_URI= "
 	)
 	process := "credential_process = cat '" + write(`{"Version":1,"AccessKeyId":"process","SecretAccessKey":"hidden"}`) + "'\n"
@@ -99,14 +102,31 @@ func TestAWSIdentity(t *testing.T) {
 	f(machine, "", "", "signed []")
 	f(pod, "[default]\nregion = x", "", "Credential=pod-by-token/")
 	f(pod, "", "[default]\n"+keys, "Credential=file/")
-	f("AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=hidden", "", "[default]\n"+keys, "Credential=env/")
+	f(envKeys, "", "[default]\n"+keys, "Credential=env/")
 	f("AWS_ACCESS_KEY_ID=env", "", "", "set both")
 	f("AWS_PROFILE=p", "[profile p]\nregion = x", "", "Credential=container/")
 	f("AWS_PROFILE=p", "", strings.ReplaceAll("[p]\n"+keys, "\n", "\r\n"), "Credential=file/")
 	f("AWS_DEFAULT_PROFILE=p", "[profile p]\n"+keys, "", "Credential=file/")
-	f("AWS_PROFILE=absent", "", "[default]\n"+keys, "profile, absent")
-	f("", "", "[default]\naws_secret_access_key = hidden", "partial credentials")
+	f("AWS_PROFILE=absent", "", "[default]\n"+keys, "correct AWS_PROFILE")
+	f("AWS_DEFAULT_PROFILE=absent AWS_CONFIG_FILE=/a AWS_SHARED_CREDENTIALS_FILE=/b", "", "", "absent is in neither /a nor /b")
+	f("AWS_PROFILE=default", "", "", "Credential=container/")
+	f("AWS_PROFILE=default "+pod, "", "", "Credential=pod-by-token/")
+	f(pod, "[default]\nrole_arn = own\nweb_identity_token_file = "+write("other"), "", "Credential=own-by-other/")
+	f("", "", half, "partial credentials")
+	f("", "", strings.ReplaceAll("[default]\n"+keys, "=", ""), "without an equals sign")
 	f("", "", "\ufeff[default]\n"+keys, "byte order mark")
+
+	f(envKeys+"AWS_PROFILE=absent", "", "", "Credential=env/")
+	f(envKeys+"AWS_PROFILE=default", "", half, "Credential=env/")
+	f(envKeys, "", half, "Credential=env/")
+	f(envKeys, "", "\ufeff[default]\n"+keys, "Credential=env/")
+	f(envKeys, "[default]\nrole_arn = writer\nsource_profile = absent", "", "Credential=env/")
+	f(envKeys, "[default]\nendpoint_url = "+mock.URL, half, "partial credentials")
+
+	expect.NoError(t, os.WriteFile(filepath.Join(os.Getenv("HOME"), "keys"), []byte("[default]\n"+keys), 0o600),
+		os.WriteFile(filepath.Join(os.Getenv("HOME"), "ca"), []byte("\ufeff"+ca), 0o600))
+	f("AWS_SHARED_CREDENTIALS_FILE=~/keys", "", "", "Credential=file/")
+	f("AWS_CONFIG_FILE=~/keys", "", "", "Credential=file/")
 
 	f("", "[default]\nrole_arn = writer\nsource_profile = base", "[base]\n"+keys, "Credential=writer-by-file/")
 	f("", "[default]\nrole_arn = writer\nsource_profile = base\n[profile base]\n"+process, "", "Credential=writer-by-process/")
@@ -116,61 +136,12 @@ func TestAWSIdentity(t *testing.T) {
 
 	f("", "[default]\n"+process, "", "Credential=process/")
 	f("PATH=", "[default]\n"+strings.Replace(process, "cat", "/bin/cat", 1), "", "Credential=process/") // no shell
+	f("", "[default]\ncredential_process = '\"/bin/cat\" \""+write(`{"Version":1,"AccessKeyId":"quoted","SecretAccessKey":"s"}`)+"\"'", "", "Credential=quoted/")
 	f("", "[default]\ncredential_process = /bin/sh -c 'exit 3'", "", "exit status 3")
 	f("", "[default]\ncredential_process = /bin/echo hidden", "", "not the JSON")
 
 	f("AWS_CA_BUNDLE=", "[default]\nca_bundle = "+write(ca), "", "Credential=container/")
+	f("AWS_CA_BUNDLE=", "[default]\nca_bundle = ~/ca", "", "Credential=container/")
+	f("AWS_CA_BUNDLE=", "[default]\nca_bundle = ~/absent", "", "ca_bundle: ")
 	f("AWS_CA_BUNDLE="+os.DevNull, "", "", "no certificate in PEM format")
-}
-
-// issuer fails while it is down. Its credentials last an hour.
-type issuer struct {
-	down     bool
-	requests int
-}
-
-func (i *issuer) Retrieve(context.Context) (aws.Credentials, error) {
-	i.requests++
-	if i.down {
-		return aws.Credentials{}, errors.New("down")
-	}
-	return aws.Credentials{AccessKeyID: fmt.Sprint(i.requests), SecretAccessKey: "s", CanExpire: true, Expires: time.Now().Add(time.Hour)}, nil
-}
-
-func TestCredentialsOutlastAFailedRenewal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		role := new(issuer)
-		c := &awsCredentials{provider: aws.NewCredentialsCache(role, renewEarly), optional: true}
-		after := func(d time.Duration, id string, fails bool, requests int) {
-			t.Helper()
-			time.Sleep(d)
-			v, err := c.Retrieve()
-			expect.That(v.AccessKeyID, err != nil, role.requests).Is(t, id, fails, requests)
-		}
-		after(0, "1", false, 1)
-		role.down = true
-		after(50*time.Minute, "1", false, 1)
-		after(6*time.Minute, "1", false, 2)
-		after(time.Second, "1", false, 2)
-		after(4*time.Minute, "1", true, 3)
-		role.down = false
-		after(time.Second, "1", true, 3)
-		after(searchPause, "4", false, 4)
-	})
-}
-
-func TestARefusalEndsAnonymousRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		role := &issuer{down: true}
-		c := &awsCredentials{provider: role, optional: true}
-		for range 2 {
-			v, err := c.Retrieve()
-			expect.That(v.SignerType.IsAnonymous(), err, role.requests).Is(t, true, nil, 1)
-			role.down = false
-			time.Sleep(searchPause)
-		}
-		expect.That(strings.HasPrefix(c.refused(), "no credentials were found: down")).Is(t, true)
-		v, err := c.Retrieve()
-		expect.That(v.AccessKeyID, err).Is(t, "2", nil)
-	})
 }

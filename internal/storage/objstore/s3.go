@@ -42,7 +42,7 @@ func openS3(bucket, prefix string, o Options) (Store, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("S3 endpoint %q: it must be http://HOST:PORT or https://HOST", Redact(endpoint))
 	}
-	s := &s3Store{credentials: newS3Credentials(found.Credentials), endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix, throttleTimeout: o.ThrottleTimeout}
+	s := &s3Store{credentials: newS3Credentials(found), endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix, throttleTimeout: o.ThrottleTimeout}
 	s.downloads = downloads{s}
 	lookup, err := o.bucketLookup(u)
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *s3Store) explain(what, name string, err error) error {
 		return fmt.Errorf("%s in %s: %w", name, s, fs.ErrNotExist)
 	case errors.Is(err, fs.ErrNotExist): // a file of the credentials, which must not pass for a missing object
 		err = errors.New(err.Error())
-	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
+	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized || answer.Code == "ExpiredToken":
 		err = fmt.Errorf("%w; %s", s.credentials.redact(err), s.credentials.refused())
 	case answer.StatusCode != 0:
 		err = s.credentials.redact(err)
