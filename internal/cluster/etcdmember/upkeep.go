@@ -149,6 +149,9 @@ func (m *Membership) upkeep(whole context.Context, cli *clientv3.Client) (busy b
 	}
 	for _, one := range list.Members {
 		if one.Name != "" && slices.Contains(retired, one.Name) {
+			if len(list.Members) == 2 && !m.mayLeaveSoleMember() {
+				continue // the nodes with a member will remove it
+			}
 			err := m.retire(ctx, cli, one, voters(list.Members))
 			if err == nil {
 				return true, nil

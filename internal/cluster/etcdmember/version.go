@@ -25,25 +25,33 @@ import (
 // the cluster version is held until the feature level is raised:
 //
 //   - A member reports the held version to its peers. That leaves no state behind.
-//   - A sole member asks no peer, so it has etcd's downgrade enabled instead. That setting does not
-//     suit larger clusters, because no member can join while it is on.
+//   - A sole member asks no peer, so it needs etcd's downgrade enabled. Two members enable it too, because
+//     one of them may be removed. Three do not: while it is on, a member of the previous release tells new
+//     members not to join.
+//   - If the version has risen all the same, the members enable the downgrade until it has fallen again.
 
 // heldVersion is etcd's cluster version below featurelevel.EtcdStorage.
 var heldVersion = version.V3_6
 
-// reportHeldVersion answers the peers' requests for the member's version while that is held, and passes on all others.
-func reportHeldVersion(server *etcdserver.EtcdServer, level func() int, next http.Handler) http.HandlerFunc {
+// hasRisen reports whether the cluster version is above the held one.
+func hasRisen(server *etcdserver.EtcdServer) bool {
+	current := server.ClusterVersion() // nil until a new member has caught up
+	return current != nil && heldVersion.LessThan(*current)
+}
+
+// holdVersion answers the peers' requests about the version while that is held, and passes on all others.
+func holdVersion(server *etcdserver.EtcdServer, level func() int, next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/version" || level() >= featurelevel.EtcdStorage {
+		switch {
+		case r.URL.Path == etcdserver.DowngradeEnabledPath && level() < featurelevel.EtcdStorage:
+			fmt.Fprint(w, false) // a new member would refuse to join
+		case r.URL.Path == "/version" && level() < featurelevel.EtcdStorage && !hasRisen(server):
+			held := heldVersion.String()
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(version.Versions{Server: held, Cluster: held}) // the peer asks again
+		default:
 			next.ServeHTTP(w, r)
-			return
 		}
-		current := server.ClusterVersion()
-		if current == nil { // a new member, which has not caught up
-			current = &heldVersion
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(version.Versions{Server: heldVersion.String(), Cluster: current.String()}) // the peer asks again
 	}
 }
 
@@ -88,14 +96,14 @@ func enableDowngrade(db *bbolt.DB) error {
 	return tx.Commit()
 }
 
-// FollowLevel keeps the downgrade enabled exactly as long as the server is the only member, and the
-// feature level holds etcd's version. Level 0 means that the level is not known yet.
+// FollowLevel keeps the downgrade enabled exactly as long as the feature level needs it. Level 0 means that
+// the level is not known yet.
 func FollowLevel(ctx context.Context, server *etcdserver.EtcdServer, level int) error {
-	sole := len(server.Cluster().Members()) == 1
-	if sole && level == 0 {
+	if level == 0 {
 		return nil
 	}
-	wanted := sole && level < featurelevel.EtcdStorage
+	few := len(server.Cluster().Members()) <= 2
+	wanted := level < featurelevel.EtcdStorage && (few || hasRisen(server))
 	if wanted == server.DowngradeInfo().Enabled {
 		return nil
 	}
@@ -111,6 +119,12 @@ func FollowLevel(ctx context.Context, server *etcdserver.EtcdServer, level int) 
 		return fmt.Errorf("cancel etcd's downgrade: %w", err)
 	}
 	return nil
+}
+
+// mayLeaveSoleMember reports whether this node knows that a sole member would not raise its version wrongly.
+func (m *Membership) mayLeaveSoleMember() bool {
+	e := m.server()
+	return m.level() >= featurelevel.EtcdStorage || e != nil && e.Server.DowngradeInfo().Enabled
 }
 
 func (m *Membership) level() int {
