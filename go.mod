@@ -23,6 +23,7 @@ go 1.27.0
 //   - raft-boltdb: 2.3.1 imports a package that was removed from the go-metrics of raft 1.8.
 //   - connect and grpcreflect: The Go clients in api/ take and return the types of version 1, so version 2 would
 //     break every program that uses them.
+//   - regexp2: Version 2 gives another meaning to patterns that registered schemas may hold, such as \p{L}.
 
 require (
 	connectrpc.com/connect v1.21.1
@@ -43,9 +44,8 @@ require (
 	github.com/chromedp/cdproto v0.162.7
 	github.com/chromedp/chromedp v0.25.0
 	github.com/coreos/go-oidc/v3 v3.22.0
-	github.com/coreos/go-semver v0.3.1
 	github.com/coreos/go-systemd/v22 v22.8.0
-	github.com/dlclark/regexp2/v2 v2.18.0
+	github.com/dlclark/regexp2 v1.12.0
 	github.com/golang-jwt/jwt/v5 v5.4.0
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
@@ -118,8 +118,8 @@ require (
 	github.com/cheggaaa/pb/v3 v3.1.7 // indirect
 	github.com/clipperhouse/displaywidth v0.11.0 // indirect
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
+	github.com/coreos/go-semver v0.3.1 // indirect
 	github.com/cpuguy83/go-md2man/v2 v2.0.6 // indirect
-	github.com/dlclark/regexp2 v1.12.0 // indirect
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/go-jose/go-jose/v4 v4.1.8 // indirect

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlclark/regexp2/v2"
-	ecma "github.com/dlclark/regexp2/v2/syntax"
+	"github.com/dlclark/regexp2"
+	ecma "github.com/dlclark/regexp2/syntax"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
@@ -17,27 +17,12 @@ func compilePattern(pattern string) (jsonschema.Regexp, error) {
 	if re, err := regexp.Compile(pattern); err == nil {
 		return re, nil
 	}
-	dialect, err := dialectOf(pattern)
-	if err != nil {
-		return nil, err
-	}
-	re, err := regexp2.Compile(pattern, regexp2.RegexOptions(dialect))
+	re, err := regexp2.Compile(pattern, regexp2.ECMAScript)
 	if err != nil {
 		return nil, err
 	}
 	re.MatchTimeout = 10 * time.Second
 	return backtrackingPattern{re}, nil
-}
-
-// dialectOf returns the first dialect that takes a pattern. JSON Schema prescribes ECMAScript with Unicode, but registered
-// schemas also have patterns for Java or Python, such as \_ beside \p{L}. Plain ECMAScript is last: it reads \p as p.
-func dialectOf(pattern string) (dialect ecma.RegexOptions, err error) {
-	for _, dialect = range []ecma.RegexOptions{ecma.ECMAScript | ecma.Unicode, ecma.RE2, ecma.ECMAScript} {
-		if _, err = ecma.Parse(pattern, ecma.ParseOptions{RegexOptions: dialect}); err == nil {
-			break
-		}
-	}
-	return dialect, err
 }
 
 type backtrackingPattern struct{ *regexp2.Regexp }
@@ -107,7 +92,7 @@ func parsePattern(text string) (*pattern, error) {
 			return p, nil
 		}
 	}
-	if _, err := dialectOf(text); err != nil {
+	if _, err := ecma.Parse(text, ecma.ECMAScript); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -19,6 +19,7 @@ func TestRegisteredPatternsKeepTheirMeaning(t *testing.T) {
 	f(`[\pL\_\-]+`, "é_-", "1")
 	f(`[\w-.]+\z`, "a-.", "é")
 	f(`\s\d`, "\u00a01", " ٣")
+	f(`[\w\!\s]+`, "a!\u00a0", "?")
 	f(`\b*a$?`, "a", "b")
 	f(`[^]\@`, "\n@", "@")
 	f(`\u0041`, "A", "A\n")
