@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestConsumeWithoutLastRecord: consume ends where a partition does, though compaction
@@ -90,4 +91,30 @@ func TestConsumeFollowsUntilTime(t *testing.T) {
 	defer produce.Stop()
 	consume(late)
 	consume(late)
+}
+
+func TestMemberEndsSoonWithoutTheCluster(t *testing.T) {
+	clitest.ClearEnv(t)
+	c := testcluster.Start(t, 1, nil)
+	adm := kadm.NewClient(c.Client())
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var members sync.WaitGroup
+	for _, flag := range []string{"--group g", "--share-group q"} {
+		members.Go(func() { typed(ctx, "consume t "+flag+" --brokers "+c.Brokers()[0]) })
+	}
+	testwait.True(t, "both members", func() bool {
+		groups, _ := adm.ListGroups(t.Context(), "Stable")
+		return len(groups) == 2
+	})
+	c.Stop(1)
+	interrupt()
+	began := time.Now()
+	members.Wait()
+	if took := time.Since(began); took > 15*time.Second {
+		t.Errorf("the commands ended after %v", took)
+	}
 }

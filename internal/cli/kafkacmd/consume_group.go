@@ -44,9 +44,21 @@ func (c *ConsumeFlags) runGroup(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	defer client.CloseAllowingRebalance()
+	defer closeMember(client)
 	p := c.printing(cmd)
 	return errors.Join(c.copyGroup(cmd.Context(), client, p), p.end())
+}
+
+// leaveTimeout bounds how long a command that ends tries to leave its group. The client would try for 30 s.
+const leaveTimeout = 3 * time.Second
+
+// closeMember closes the client of a consumer group's or share group's member.
+func closeMember(client *kgo.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	client.AllowRebalance()
+	_ = client.LeaveGroupContext(ctx) // the member's session expires otherwise
+	client.Close()
 }
 
 func (c *ConsumeFlags) copyGroup(ctx context.Context, client *kgo.Client, p *printing) error {

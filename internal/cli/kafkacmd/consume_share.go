@@ -91,7 +91,7 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	}
 	client, err := c.kafka.Connect(cmd, opts...)
 	if err == nil {
-		defer client.Close() // which releases the records that were not accepted
+		defer closeMember(client) // which releases the records that were not accepted
 		err = m.run(polling)
 	}
 	return cmp.Or(err, p.end())
