@@ -78,6 +78,8 @@ func (s *source) shareOffsets(ctx context.Context, groups []string, topics map[s
 }
 
 func (s *source) groupConfigs(ctx context.Context, groups []string) (all map[string]clientutil.GroupConfig, err error) {
+	// A group with a longer name has no settings, and a request for them is refused.
+	groups = slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return len(name) > config.MaxGroupName })
 	err = retry(ctx, func() error {
 		all = clientutil.GroupConfigs(ctx, s.client, groups)
 		for name, c := range all {

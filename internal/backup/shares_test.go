@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,6 +50,20 @@ func TestShareGroupsInACutAndWithoutALeader(t *testing.T) {
 	c.Stop(3)
 	if m := backUp(500 * time.Millisecond); len(m.Missing) == 0 {
 		t.Error("all partitions had a leader")
+	}
+}
+
+func TestShareGroupWithALongName(t *testing.T) {
+	t.Parallel()
+	ctx, client := t.Context(), start(t).Client()
+	if _, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	name := strings.Repeat("q", config.MaxGroupName+1)
+	testwait.For(t, "the share group", func() error { return clientutil.SetShareOffsets(ctx, client, name, kadm.Offsets{"t": {0: {}}}) })
+	m, err := Create(ctx, tempPlace(t), client, CreateOptions{})
+	if err != nil || len(m.Groups) != 1 || m.Groups[0].Group != name {
+		t.Fatalf("%d groups, %.200v", len(m.Groups), err)
 	}
 }
 
