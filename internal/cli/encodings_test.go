@@ -107,6 +107,7 @@ func TestEveryFileIsReadInEveryForm(t *testing.T) {
 	f("passwordé\n", etcd+"--etcd-user a --etcd-password-file {file}")
 	f("a long passwordé\n", check+"--secure --bootstrap --admin-password-file {file}")
 	f(ca.NewToken(time.Now().Add(time.Hour))+"\n", check+"--join localhost:1 --join-token-file {file}")
+	f("User:é\n", check+"--secure --bootstrap --deny-file {file}")
 	f(ca.Cert, check+"--schema-registry https://registry.invalid --schema-registry-ca {file}")
 }
 

@@ -11,6 +11,9 @@ import (
 // burstTime is how much idle time a limiter saves up. It is short, because a burst delays clients' writes.
 const burstTime = 10 * time.Millisecond
 
+// minBurst bounds the steps in which Reserve counts a large amount at a low rate.
+const minBurst = 1 << 10
+
 // NewLimiter returns a limiter of bytes per second. A rate of 0 is unset, and a negative one is lifted: neither limits.
 func NewLimiter(bytesPerSecond int64) *rate.Limiter {
 	l := new(rate.Limiter)
@@ -18,13 +21,13 @@ func NewLimiter(bytesPerSecond int64) *rate.Limiter {
 	return l
 }
 
-// SetRate changes the rate for the bytes that are reserved from now on.
+// SetRate changes the rate. Later reservations wait for the earlier ones at the new rate.
 func SetRate(l *rate.Limiter, bytesPerSecond int64) {
 	limit := rate.Limit(bytesPerSecond)
 	if limit < 0 {
 		limit = rate.Inf
 	}
-	l.SetBurst(int(max(bytesPerSecond/int64(time.Second/burstTime), 1)))
+	l.SetBurst(int(max(bytesPerSecond/int64(time.Second/burstTime), minBurst)))
 	l.SetLimit(limit)
 }
 

@@ -149,6 +149,12 @@ func (g *Gate) readDenyFile() error {
 	return err
 }
 
+// CheckDenyFile returns the error with which a node would refuse to start.
+func CheckDenyFile(name string) error {
+	_, err := loadDenyFile(name, nil)
+	return err
+}
+
 // loadDenyFile returns the principals in order. The file need not exist. With an error it returns the
 // old principals and the readable ones, so that a faulty file neither lifts nor delays a ban.
 func loadDenyFile(name string, old []string) ([]string, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -68,7 +69,15 @@ func (n *nodeFlags) check() (err error) {
 		return err
 	}
 	_, err = schema.New(schema.Config(cfg.SchemaRegistry))
-	return errors.Join(err, etcdclient.Target(cfg.Etcd).CheckFiles(), n.checkJoin(&cfg), checkCertificates(&cfg))
+	return errors.Join(err, etcdclient.Target(cfg.Etcd).CheckFiles(), n.checkJoin(&cfg), checkCertificates(&cfg), checkDenyFile(&cfg))
+}
+
+func checkDenyFile(cfg *node.Config) error {
+	security := cfg.WithDefaults().Security
+	if !security.Enabled {
+		return nil
+	}
+	return access.CheckDenyFile(security.DenyFile)
 }
 
 // checkJoin reads what a node needs to enter its cluster.
