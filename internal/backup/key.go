@@ -41,6 +41,7 @@ type Key struct {
 
 // NewKeyFile returns the text of a key file in age-keygen's format, and its public key.
 func NewKeyFile() (text, public string, err error) {
+	//lint:ignore SA1019 the previous release reads no other kind of key, and so could not restore the backup
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return "", "", err

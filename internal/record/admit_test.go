@@ -83,6 +83,7 @@ func TestAdmitRefusesBadCompression(t *testing.T) {
 	for i := 100; i < 2000; i += 50 {
 		repeated[i] = byte(i)
 	}
+	//lint:ignore SA1019 the test needs a block in that format
 	all = append(all, packing{"S2", codecSnappy, s2.Encode(nil, repeated)})
 	for _, p := range all {
 		if _, err := frame(p.codec, p.data, 1, 0, 0).Admit(anyRecord); !errors.Is(err, ErrInconsistent) {
