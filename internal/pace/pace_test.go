@@ -20,12 +20,12 @@ func TestBackoff(t *testing.T) {
 
 func TestIdleTimeIsHardlySavedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLimiter(1000)
+		l := NewLimiter(1_000_000)
 		for range 2 {
 			time.Sleep(time.Hour) // fake time
 			began := time.Now()
-			err := errors.Join(Wait(t.Context(), l, 10), Wait(t.Context(), l, 2490), Wait(t.Context(), l, 500))
-			if took := time.Since(began).Round(time.Millisecond); err != nil || took != 3*time.Second-burstTime {
+			err := errors.Join(Wait(t.Context(), l, 10_000), Wait(t.Context(), l, 2_490_000), Wait(t.Context(), l, 500_000))
+			if took := time.Since(began).Round(time.Millisecond); err != nil || took != 2990*time.Millisecond {
 				t.Errorf("waited %s, %v", took, err)
 			}
 		}
