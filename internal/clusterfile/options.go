@@ -15,6 +15,8 @@ type Options struct {
 	Prefixes []string
 	// SkipMirrored creates no topic that a mirror selects.
 	SkipMirrored bool
+	// AcceptLoss lets the changes delete records, offsets and jobs that exist.
+	AcceptLoss bool
 }
 
 // prunes reports whether a user or group that the document lacks is removed.

@@ -70,6 +70,7 @@ See docs/operations/apply.md.`,
 	f.BoolVar(&a.opts.Prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks")
 	f.StringArrayVar(&a.opts.Prefixes, "prune-prefix", nil, "limit --prune to users, groups, quotas and the ACLs of resources whose names begin with this; may be repeated")
 	f.BoolVar(&a.opts.SkipMirrored, "skip-mirrored", false, "for a standby: do not create the topics that a mirror selects")
+	f.BoolVar(&a.opts.AcceptLoss, "accept-loss", false, "go ahead even if the change deletes records, offsets or jobs that exist")
 	a.bind(cmd)
 	a.confirm.Bind(cmd)
 	a.format.Bind(cmd)

@@ -15,8 +15,8 @@ import (
 
 func (p *pod) newApply() *cobra.Command {
 	var (
-		flags        adminFlags
-		prune, isNew bool
+		flags                    adminFlags
+		prune, acceptLoss, isNew bool
 	)
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
@@ -30,6 +30,9 @@ func (p *pod) newApply() *cobra.Command {
 				return err
 			}
 			apply, timeout := []string{"apply", "--file", args[0], "--prune=" + strconv.FormatBool(prune)}, p.startTimeout
+			if acceptLoss {
+				apply = append(apply, "--accept-loss")
+			}
 			if isNew {
 				timeout = installTimeout
 			}
@@ -46,6 +49,7 @@ func (p *pod) newApply() *cobra.Command {
 	}
 	flags.bind(cmd)
 	cmd.Flags().BoolVar(&prune, "prune", false, "as for raftsman apply")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "as for raftsman apply")
 	cmd.Flags().BoolVar(&isNew, "new-cluster", false, "first wait until all of --nodes are ready")
 	return cmd
 }
