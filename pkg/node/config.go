@@ -321,6 +321,12 @@ type Config struct {
 
 	// Security turns TLS, logins and ACLs on. Default: off.
 	Security Security
+	// Insecure lets a node without security listen beyond loopback, where anybody who reaches it can
+	// read and delete everything (--insecure). It never turns security off. Default: such a node is refused.
+	Insecure bool
+	// InsecureEtcd lets a secured node use an external etcd on the network that serves anybody
+	// (--insecure-etcd). Whoever writes to etcd can grant any right. Default: such an etcd is refused.
+	InsecureEtcd bool
 
 	// Secret signs /cluster.json for those who ask with a nonce
 	// (--cluster-secret-file). Default: none.

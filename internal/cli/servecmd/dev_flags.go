@@ -30,12 +30,12 @@ func (p settingPatterns) has(name string) bool {
 // How raftsman dev treats the settings of a node.
 const (
 	// devManaged are no flags of dev.
-	devManaged settingPatterns = `node-* kafka-addr http-addr peer-* seeds discover* bootstrap join* cluster-secret-file wal-dir
+	devManaged settingPatterns = `node-* kafka-addr http-addr peer-* seeds discover* bootstrap join* cluster-secret-file wal-dir insecure-etcd
 		etcd-endpoints etcd-discovery-srv etcd-*cert etcd-key etcd-user etcd-password-file etcd-*-port tls-cert tls-key tls-ca client-dir`
 	// devFlagOnly could name the files of a real node.
 	devFlagOnly settingPatterns = "config data-dir audit-log addresses-file"
 	// devAccess decide who may connect.
-	devAccess settingPatterns = "secure tls-hosts tls-principal* tls-client-ca acl-* super-users sasl-* oauth-* allow-plaintext public-metrics"
+	devAccess settingPatterns = "secure insecure tls-hosts tls-principal* tls-client-ca acl-* super-users sasl-* oauth-* allow-plaintext public-metrics"
 	// devNotFromEnvironment could take a real node's ports or bucket, lock clients out, open the cluster to
 	// strangers, or not fit dev's directory.
 	devNotFromEnvironment = devAccess + ` tls-* http-allow* nodes host *-port *advertise kafka-listener kafka-gateway-addr

@@ -95,6 +95,7 @@ two flags it can start while etcd is down. Once it knows the nodes it does not n
 	flagvalue.Sizes(f, "http-max-request-bytes", "kafka-max-request-memory", "kafka-max-response-memory")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	bindCertificates(f, &c.Security)
+	bindInsecure(f, c)
 	f.StringVar(&c.Security.GatewaySecretFile, "gateway-secret-file", "", "file with the nodes' gateway secret, with which the gateway gets and renews its certificate from --http-nodes")
 	f.StringSliceVar(&c.Security.Hosts, "tls-hosts", nil, "further host names and addresses for the certificate of --gateway-secret-file")
 	g.etcd.bindTraces(f)

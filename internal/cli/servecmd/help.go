@@ -14,7 +14,7 @@ import (
 var settingGroups = []struct{ title, prefixes string }{
 	{"Node", "config data-dir node-id node-ordinal rack"},
 	{"Listeners", "kafka-addr kafka-advertise kafka-listener kafka-gateway- peer- http-"},
-	{"Security", "secure join-token join-secret gateway-secret admin-password client-dir tls- allow-plaintext acl- super-users sasl- oauth- deny-file audit-log public-metrics"},
+	{"Security", "secure insecure join-token join-secret gateway-secret admin-password client-dir tls- allow-plaintext acl- super-users sasl- oauth- deny-file audit-log public-metrics"},
 	{"Discovery", "seeds discover bootstrap join cluster-secret-file etcd-client-port etcd-peer-port"},
 	{"etcd", "etcd- cluster session-ttl"},
 	{"Topics", "auto-create-topics default- raise-two-replicas message-max-bytes segment-bytes replica-selector"},

@@ -44,6 +44,12 @@ func bindCertificates(f *pflag.FlagSet, s *node.Security) {
 	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on")
 }
 
+// bindInsecure binds the settings with which nodes and gateways accept what they would refuse.
+func bindInsecure(f *pflag.FlagSet, c *node.Config) {
+	f.BoolVar(&c.Insecure, "insecure", false, "listen beyond loopback without security, so that anybody who connects can read and delete everything; it never turns security off")
+	f.BoolVar(&c.InsecureEtcd, "insecure-etcd", false, "with security on, accept an external etcd on the network that serves anybody, although a write to it can grant any right")
+}
+
 // bindAccess binds the settings of logins and ACLs.
 func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
 	f.BoolVar(&s.Enabled, "secure", false, "require TLS, logins and ACLs on every port; a data directory that has run secured stays so")

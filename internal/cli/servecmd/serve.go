@@ -138,6 +138,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	n.bindGroups(f)
 	n.join.bind(f)
 	n.security.bind(f, &c.Security)
+	bindInsecure(f, c)
 	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "raft's own timeout before a follower campaigns; failed nodes are detected much earlier")
 	f.DurationVar(&c.ElectionTimeout, "election-timeout", 0, "how long a candidate waits for votes; 0: as heartbeat-timeout")
 	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader keeps leading while it can't reach a majority of its replicas")
