@@ -70,10 +70,8 @@ func BindProfile(root *cobra.Command) {
 
 func withConnection(ctx context.Context, cmd *cobra.Command) context.Context {
 	return context.WithValue(ctx, connectionKey{}, sync.OnceValues(func() (*connection, error) {
-		for _, name := range []string{ProfileFlag, ProfileFileFlag} {
-			if cmd.Flags().Changed(name) && !ProfileOnCommandLine(cmd) && !flagAddresses(cmd).any() {
-				output.Warnf(cmd.ErrOrStderr(), "--%s is empty, so it is ignored", name)
-			}
+		if err := checkProfileFlags(cmd); err != nil {
+			return nil, err
 		}
 		file, source, err := chooseProfile(cmd)
 		if err != nil {
@@ -85,6 +83,20 @@ func withConnection(ctx context.Context, cmd *cobra.Command) context.Context {
 		}
 		return c, nil
 	}))
+}
+
+// checkProfileFlags refuses the empty flag that an unset variable leaves, unless another flag names
+// the cluster. The command would otherwise act on the current profile's.
+func checkProfileFlags(cmd *cobra.Command) error {
+	if ProfileOnCommandLine(cmd) || flagAddresses(cmd).any() {
+		return nil
+	}
+	for _, name := range []string{ProfileFlag, ProfileFileFlag} {
+		if cmd.Flags().Changed(name) {
+			return exitcode.Invalid(fmt.Errorf("--%s is empty: give it a value, or leave it out", name))
+		}
+	}
+	return nil
 }
 
 // flagText is empty for a flag that was not given, or that the command does not have.
