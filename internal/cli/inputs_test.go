@@ -125,7 +125,7 @@ func checkTopicConveniences(t *testing.T) {
 	expectLine(t, exitcode.Refused, "", "topic create none -p 0", "INVALID_PARTITIONS")
 	expectLine(t, exitcode.Usage, "", "topic alter orders --delete-config retention.mss", "did you mean retention.ms?")
 	expectLine(t, 0, "", "topic alter orders -r 1 --timeout 1m")
-	expectLine(t, 0, `{"key":"k"}`, "produce orders-2 --format json", "warning: line 1", "tombstone")
+	expectLine(t, exitcode.Usage, `{"key":"k"}`, "produce orders-2 --format json", "line 1", `"value":null`)
 	expectLine(t, 0, "x\n", "produce ordrs", `did you mean "orders"`)
 	expectLine(t, 0, "a\nb\nc\n", "produce orders -p 1")
 	expectLine(t, 0, "", "group reset billing --to start --topic orders:0 --execute")
@@ -221,6 +221,7 @@ func TestProfilesWithoutAddress(t *testing.T) {
 		expect("--http given:1 --profile-file "+file, "would dial given:1")
 	}
 	expect("--profile-file "+os.DevNull, "would dial 127.0.0.1:8080")
-	expect("--profile-file=", "warning: --profile-file is empty")
+	expect("--profile-file=", "--profile-file is empty: give it a value")
+	expect("--profile=", "--profile is empty: give it a value")
 	expect("--profile-file "+saved(t, "tls: true"), "so 127.0.0.1:8080 is used")
 }

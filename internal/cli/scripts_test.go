@@ -31,20 +31,16 @@ func TestScripts(t *testing.T) {
 	}
 	t.Run("bytes", func(t *testing.T) {
 		const mixed = "one\nn\xe9e\n\x00\xff\r\n"
-		stores(t, 0, mixed, "", mixed, "warning: line 2", "Latin-1")
-		stores(t, 0, "", "--file "+saved(t, mixed), mixed)
+		stores(t, exitcode.Usage, mixed, "", "one\n", "line 2", "Latin-1", "--raw")
+		stores(t, 0, mixed, "--raw", mixed)
 		stores(t, 0, mixed, "--skip-invalid", "one\n")
 		stores(t, 0, "one\rtwo\r", "--skip-invalid", "", "CR alone")
-		stores(t, exitcode.Usage, mixed, "--encoding utf-8", "one\n")
-		stores(t, 0, "x\x00y\x00", "", "x\x00y\x00\n")
 		stores(t, 0, "x\x00y\x00", "--encoding utf-16le", "xy\n")
-		stores(t, 0, "x\x00y\x00\n\x00", "", "x\x00y\x00\n\x00\n", "UTF-16 without a byte order mark", "--encoding")
+		stores(t, exitcode.Usage, "x\x00y\x00\n\x00", "", "", "UTF-16 without a byte order mark", "utf-16le")
 		stores(t, exitcode.Usage, inUTF16("x\n")+"y", "", "x\n", "not valid UTF-16LE")
 		stores(t, 0, "x\n\n \n", "-o json", "x\n", "2 blank lines skipped")
 		stores(t, 0, `{"value":"x","value_base64":"eA==","key":"k","key_base64":""}`, "--format json", "x\n")
-		if _, errs, _ := (&commandCase{path: "produce", input: mixed}).typed(t, nil, "t1"); strings.Count(errs, "warning:") != 1 {
-			t.Errorf("want one warning: %s", errs)
-		}
+		expectLine(t, exitcode.Usage, "", "produce t1 --file "+saved(t, mixed), "2 lines are invalid, so nothing was written")
 	})
 	t.Run("a record that fits only when compressed", func(t *testing.T) {
 		lines := "first\n" + strings.Repeat("x", 50_000) + "\nlast\n"

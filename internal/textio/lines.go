@@ -14,8 +14,6 @@ type Options struct {
 	Encoding Encoding
 	// Raw decodes nothing, so that lines keep every byte but LF.
 	Raw bool
-	// MaybeBinary is for input that need not be text: a line of binary data keeps a CR at its end.
-	MaybeBinary bool
 	// MaxLine is the longest line in bytes.
 	MaxLine int
 	// Cut, if set, returns the length of a leading part of the unread text, or 0. Next returns that part
@@ -36,6 +34,8 @@ type Line struct {
 // ErrCarriageReturns is the Line.Invalid of a text that has no LF, but CR between its lines.
 var ErrCarriageReturns = errors.New(`the lines end with CR alone: convert them with tr '\r' '\n'`)
 
+var errBinaryWithCR = errors.New("it begins with a control character and ends with CR: this may be binary data, of which the CR is a part")
+
 // Lines reads lines as they arrive.
 type Lines struct {
 	opts    Options
@@ -43,7 +43,6 @@ type Lines struct {
 	scanner *bufio.Scanner
 	number  int64
 	hasLF   bool // a line has ended
-	crlf    bool // the last line of text ended with CRLF
 	cut     bool // Options.Cut has ended the last Line, so the next has the same number
 }
 
@@ -74,16 +73,24 @@ func (l *Lines) Next() (Line, error) {
 	if l.opts.Raw {
 		return line, nil
 	}
-	hasCR := bytes.HasSuffix(line.Text, []byte("\r"))
-	if !hasCR || !l.isBinary(line) {
-		l.crlf = hasCR
-		line.Text = trimText(line.Text)
-	}
-	line.Invalid = l.opts.Encoding.check(line.Text)
-	if line.Invalid == nil && !l.hasLF && bytes.ContainsRune(line.Text, '\r') && !slices.ContainsFunc(line.Text, isControl) {
-		line.Invalid = ErrCarriageReturns
-	}
+	endsWithCR := bytes.HasSuffix(line.Text, []byte("\r"))
+	line.Text = trimText(line.Text)
+	line.Invalid = l.check(line.Text, endsWithCR)
 	return line, nil
+}
+
+// check says why a trimmed line is not text.
+func (l *Lines) check(text []byte, endedWithCR bool) error {
+	if err := l.opts.Encoding.check(text); err != nil {
+		return err
+	}
+	if endedWithCR && len(text) > 0 && isControl(text[0]) {
+		return errBinaryWithCR
+	}
+	if l.hasLF || !bytes.ContainsRune(text, '\r') || slices.ContainsFunc(text, isControl) {
+		return nil
+	}
+	return ErrCarriageReturns
 }
 
 // trimText removes carriage returns from the end, and a byte order mark from the start. Joined files have several marks.
@@ -92,18 +99,6 @@ func trimText(line []byte) []byte {
 		line = line[len(byteOrderMark):]
 	}
 	return bytes.TrimRight(line, "\r")
-}
-
-// isBinary reports whether the CR that ends a line is data. After a line with CRLF, that needs more evidence.
-func (l *Lines) isBinary(line Line) bool {
-	if !l.opts.MaybeBinary || line.Converted {
-		return false
-	}
-	notText := l.opts.Encoding.check(line.Text) != nil
-	if l.crlf {
-		return notText && slices.ContainsFunc(line.Text, isControl)
-	}
-	return notText || isControl(line.Text[0]) // as in a protobuf message
 }
 
 // isControl leaves out white space, escapes and separators, which text has too.

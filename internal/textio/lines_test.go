@@ -41,7 +41,7 @@ func TestSavedFormsAreTheSame(t *testing.T) {
 			}
 			for _, saved := range forms {
 				for _, in := range []io.Reader{strings.NewReader(saved), iotest.OneByteReader(strings.NewReader(saved))} {
-					if got := readAll(t, in, Options{MaybeBinary: true}); !slices.Equal(got, want) {
+					if got := readAll(t, in, Options{}); !slices.Equal(got, want) {
 						t.Errorf("%q: got %q", saved, got)
 					}
 				}
@@ -53,27 +53,21 @@ func TestSavedFormsAreTheSame(t *testing.T) {
 	}
 }
 
-func TestBinaryLinesKeepTheirBytes(t *testing.T) {
-	f := func(input string, want ...string) {
+func TestBinaryLinesAreInvalidOrUnchanged(t *testing.T) {
+	f := func(input string, invalid bool, want string) {
 		t.Helper()
-		var got []string
-		lines := NewLines(strings.NewReader(input), Options{MaybeBinary: true, MaxLine: 1 << 10})
-		line, err := lines.Next()
-		for ; err == nil; line, err = lines.Next() {
-			got = append(got, string(line.Text))
-		}
-		if !errors.Is(err, io.EOF) || !slices.Equal(got, want) {
-			t.Errorf("got %q, %v", got, err)
+		line, err := NewLines(strings.NewReader(input), Options{MaxLine: 1 << 10}).Next()
+		if err != nil || (line.Invalid != nil) != invalid || !invalid && string(line.Text) != want {
+			t.Errorf("%q: got %+v, %v", input, line, err)
 		}
 	}
-	for _, data := range []string{
-		"x\x00y\x00", "\x00x\x00y", "x\x00y\x00\n\x00z\x00", "\x08\r\x10\x01", "\x08\r", "\x96\r\x97", "\xff\x80\r", "a\n\xff\x80\r", "\x00\x01\r",
-	} {
-		f(data, strings.Split(data, "\n")...)
-		f(data+"\n", strings.Split(data, "\n")...)
+	for _, end := range []string{"", "\n"} {
+		f("x\x00y\x00"+end, true, "")
+		f("\xff\x80\r"+end, true, "")
+		f("\x08\r"+end, true, "")
+		f("\x08\r\x10\x01"+end, false, "\x08\r\x10\x01")
 	}
-	f("a\r\nn\xe9e\r\n", "a", "n\xe9e")
-	f("a\x01b\r\n", "a\x01b")
+	f("a\x01b\r\n", false, "a\x01b")
 }
 
 func TestLinesThatEndWithCRAloneAreRefused(t *testing.T) {
@@ -86,7 +80,7 @@ func FuzzLines(f *testing.F) {
 	f.Add([]byte("x\x00y\x00\n\xff"))
 	f.Add([]byte("\xff\xfe\x00\xd8"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		lines := NewLines(bytes.NewReader(data), Options{MaybeBinary: true, MaxLine: 4 * len(data)})
+		lines := NewLines(bytes.NewReader(data), Options{MaxLine: 4 * len(data)})
 		for line, err := lines.Next(); err == nil; line, err = lines.Next() {
 			if !line.Converted && !bytes.Contains(data, line.Text) {
 				t.Fatalf("line %q is not in the input", line.Text)

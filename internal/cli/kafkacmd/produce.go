@@ -55,12 +55,12 @@ func NewProduce() *cobra.Command {
 		Short: "Write lines to a topic, one record per line",
 		Long: `Reads lines from standard input or a file and writes each as a record. Line ends, byte order
 marks and blank lines are left out, and UTF-16 with a mark becomes UTF-8. A line that is not
-UTF-8 is stored as it is, with a warning. --raw keeps every byte but LF.
+UTF-8 is invalid: --encoding converts it, and --raw keeps every byte but LF.
 
 --format json reads objects, one per line, indented or in an array, including the JSON output
 of kcat and rpk. Each is a record as raftsman consume --format json prints it, with
-the optional fields key, value, headers and timestamp. A key or value that is no string is
-stored as its JSON text, binary data goes in key_base64 and value_base64, and a null value is
+a value and optionally key, headers and timestamp. A key or value that is no string is
+stored as its JSON text, binary data goes in key_base64 and value_base64, and "value":null is
 a tombstone. A timestamp is RFC 3339 or milliseconds. Topic and offset are ignored, and so is
 the partition unless you give --keep-partitions.
 

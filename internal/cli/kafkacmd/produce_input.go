@@ -50,7 +50,7 @@ func (p *produceFlags) input(topic string) (*input, error) {
 	}
 	in := &input{
 		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid, json: p.format == "json", warnings: &p.warnings,
-		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto" && !p.skipInvalid, MaxLine: MaxLine},
+		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaxLine: MaxLine},
 		keepBlank: p.raw,
 	}
 	if p.compression != "none" && p.batchBytes == 0 && !p.skipInvalid {
@@ -64,7 +64,6 @@ type inputLine struct {
 	number  int64
 	record  *kgo.Record
 	invalid error
-	notText error // why the record is not UTF-8 text
 }
 
 // each calls f for the lines from --from-line on, until it returns an error.
@@ -85,11 +84,11 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		case line.Number < in.fromLine:
 			continue
 		}
-		if in.json && line.Invalid != nil && !line.Converted && !errors.Is(line.Invalid, textio.ErrCarriageReturns) && kcatRecord.Match(line.Text) {
+		if in.json && isBinaryFromKcat(line) {
 			line.Invalid = nil
 		}
 		in.warnings.line = line.Number
-		l := inputLine{number: line.Number, notText: line.Invalid}
+		l := inputLine{number: line.Number}
 		if l.record, err = in.record(line); err != nil {
 			l.record, l.invalid = nil, fmt.Errorf("line %d: %w", line.Number, err)
 		}
@@ -103,6 +102,14 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 	return errInterrupted
 }
 
+// isBinaryFromKcat reports whether a line is no text only because kcat has printed a record's bytes as they are.
+func isBinaryFromKcat(line textio.Line) bool {
+	if line.Invalid == nil || line.Converted || errors.Is(line.Invalid, textio.ErrCarriageReturns) {
+		return false
+	}
+	return kcatRecord.Match(line.Text)
+}
+
 var errInterrupted = errors.New("interrupted")
 
 // record returns nil for a blank line.
@@ -113,8 +120,8 @@ func (in *input) record(line textio.Line) (*kgo.Record, error) {
 	if errors.Is(line.Invalid, textio.ErrCarriageReturns) {
 		return nil, fmt.Errorf("%w, or keep the bytes with --raw", line.Invalid)
 	}
-	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted) {
-		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)
+	if line.Invalid != nil {
+		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252 or utf-16le, or keep the bytes with --raw", line.Invalid)
 	}
 	if !in.keepBlank && len(bytes.Trim(line.Text, " \t")) == 0 {
 		return nil, nil

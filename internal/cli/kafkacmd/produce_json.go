@@ -47,7 +47,7 @@ func (p *produceFlags) parseJSON(line []byte) (*kgo.Record, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) {
 		return nil, errors.New("it is not a JSON object")
 	}
-	j, err := decodeRecord(line, &p.warnings)
+	j, err := decodeRecord(line)
 	if syntax, ok := errors.AsType[*textio.JSONError](err); ok && syntax.Line > 1 {
 		return nil, fmt.Errorf("in this record's %w", err)
 	} else if err != nil {
@@ -61,7 +61,7 @@ func (p *produceFlags) parseJSON(line []byte) (*kgo.Record, error) {
 		}
 	}
 	if j.lacksValue() {
-		p.warnings.add(`a record without "value" is a tombstone, which deletes its key from a compacted topic; "value":null silences this warning`)
+		return nil, errors.New(`it has no "value"; write "value":null for a tombstone, which deletes its key from a compacted topic`)
 	}
 	var errs [4]error
 	r.Key, errs[0] = fieldBytes("key", j.Key, j.KeyBase64)

@@ -17,9 +17,8 @@ import (
 // kcatRecord matches a line of kcat -J. Its strings hold a record's bytes, which need not be UTF-8.
 var kcatRecord = regexp.MustCompile(`^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"tstype":"`)
 
-// decodeRecord reads a JSON object, also with kcat's names. It ignores other fields with a warning,
-// unless one seems to hold what the record lacks.
-func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err error) {
+// decodeRecord reads a JSON object, also with kcat's names. It refuses a field whose content would not be stored.
+func decodeRecord(line []byte) (j typedRecord, err error) {
 	unmarshal := textio.Unmarshal
 	if kcatRecord.Match(line) && json.Valid(line) {
 		unmarshal = json.Unmarshal
@@ -39,7 +38,7 @@ func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err erro
 	var unknown []string
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch lower := strings.ToLower(name); {
-		case known[lower] != nil, slices.Contains([]string{"topic", "offset", "tstype", "broker"}, lower):
+		case known[lower] != nil, slices.Contains([]string{"topic", "offset", "tstype", "broker", "key_schema_id", "value_schema_id"}, lower):
 		case lower == "payload" && j.Value != nil && isNull(j.Value) && !isNull(fields[name]):
 			return j, fmt.Errorf(`it has both "value":null, which is a tombstone, and %q: keep one`, name)
 		case lower == "payload" && isNull(j.Value):
@@ -58,16 +57,17 @@ func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err erro
 			return j, fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
 		}
 	}
-	for _, name := range unknown {
-		if j.lacksValue() {
-			return j, fmt.Errorf(`unknown field %.60q, and no "value"; a record has key, value, headers and timestamp; to store whole lines, leave out --format json`, name)
-		}
-		warnings.add(fmt.Sprintf("field %.60q is not stored: a record has only key, value, headers and timestamp", name))
+	switch {
+	case len(unknown) == 0:
+		return j, nil
+	case j.lacksValue():
+		return j, fmt.Errorf(`unknown field %.60q, and no "value"; a record has key, value, headers and timestamp; to store whole lines, leave out --format json`, unknown[0])
+	default:
+		return j, fmt.Errorf(`unknown field %.60q, which would not be stored; a record has key, value, headers and timestamp; remove the field, or leave out --format json to store whole lines`, unknown[0])
 	}
-	return j, nil
 }
 
-func (j *typedRecord) lacksValue() bool { return j.Value == nil && j.ValueBase64 == nil }
+func (j *typedRecord) lacksValue() bool { return j.Value == nil && isNull(j.ValueBase64) }
 
 // inputWarnings prints each warning once, with the first line that causes it.
 type inputWarnings struct {
@@ -76,14 +76,10 @@ type inputWarnings struct {
 	printed []string
 }
 
-const maxWarnings = 50
-
 func (w *inputWarnings) add(text string) {
-	if w.out == nil || len(w.printed) == maxWarnings || slices.Contains(w.printed, text) {
+	if w.out == nil || slices.Contains(w.printed, text) {
 		return
 	}
 	output.Warnf(w.out, "line %d: %s", w.line, text)
-	if w.printed = append(w.printed, text); len(w.printed) == maxWarnings {
-		output.Warnf(w.out, "further warnings are not shown")
-	}
+	w.printed = append(w.printed, text)
 }

@@ -80,8 +80,10 @@ func TestJSONInputs(t *testing.T) {
 			}
 		}
 	}
-	says(`[{"key":"a"},{"key":"b"}]`, "tombstone", "1:a=;2:b=;")
-	says(`[{"value":1,"id":1},{"value":2,"id":2}]`, `field "id" is not stored`, "1:=1;2:=2;")
+	says(`[{"key":"a"},{"key":"b","value":null}]`, `line 1: it has no "value"`, "2:b=;")
+	says(`{"key":"a","value_base64":null}`, `it has no "value"`)
+	says(`{}`, `it has no "value"`)
+	says(`[{"value":1,"id":1},{"value":2}]`, `line 1: unknown field "id", which would not be stored`, "2:=2;")
 	says(`{"value":1,"timestamp":"2026-03-01 10:00:00"}`, "time zone", fmt.Sprint(time.Date(2026, 3, 1, 10, 0, 0, 0, time.Local).UnixMilli()))
 	says(`{"value":1,"timestamp":"2026-03-01 10:00:00 CST"}`, "it must be")
 	says(`{"kye":"k","value":1}`, `did you mean "key"`)

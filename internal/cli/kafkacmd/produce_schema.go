@@ -127,7 +127,7 @@ func (e *encoder) encodeText(r *kgo.Record, part schema.Part) error {
 
 // encodeLine encodes the record of a line of --format json.
 func (e *encoder) encodeLine(ctx context.Context, r *kgo.Record, line []byte) error {
-	j, err := decodeRecord(line, new(inputWarnings))
+	j, err := decodeRecord(line)
 	if err != nil {
 		return err
 	}

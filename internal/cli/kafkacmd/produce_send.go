@@ -58,7 +58,6 @@ type sender struct {
 
 	mu      sync.Mutex
 	stopped bool // no further record is sent
-	warned  bool // of a line that is not text
 	sum     produceSummary
 	sent    int64 // records
 	last    int64 // the last line that was sent or skipped
@@ -148,10 +147,6 @@ func (s *sender) admit(l inputLine) (int64, error) {
 	case l.record == nil:
 		s.sum.Blank++
 	default:
-		if l.notText != nil && !s.warned {
-			s.warned = true
-			output.Warnf(s.notes, "line %d: %v; such lines are stored as they are: --encoding converts them, and --raw silences this warning", l.number, l.notText)
-		}
 		s.sent++
 		s.pending.Add(1)
 	}

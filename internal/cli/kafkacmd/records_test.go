@@ -198,10 +198,10 @@ func TestWrongLines(t *testing.T) {
 		{produceFlags{format: "json"}, `{"vaule":"x"}`, "vaule"},
 		{produceFlags{format: "json"}, `{"value":"\ud800"}`, "surrogate"},
 		{produceFlags{format: "json"}, `{"value":"y","value_base64":"eA=="}`, "both"},
-		{produceFlags{format: "json"}, `{"timestamp":1700000000}`, "seconds"},
-		{produceFlags{format: "json"}, `{"headers":7}`, "headers"},
+		{produceFlags{format: "json"}, `{"value":1,"timestamp":1700000000}`, "seconds"},
+		{produceFlags{format: "json"}, `{"value":1,"headers":7}`, "headers"},
 		{produceFlags{format: "json"}, `{"value":"x"} {}`, "column 15"},
-		{produceFlags{format: "json"}, `{"timestamp":"today"}`, "today"},
+		{produceFlags{format: "json"}, `{"value":1,"timestamp":"today"}`, "today"},
 		{produceFlags{format: "json"}, `{"value_base64":"!"}`, "base64"},
 		{produceFlags{format: "json", keepPartitions: true}, `{"partition":-1}`, "must not be negative"},
 	} {
