@@ -228,7 +228,8 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 		topics[i].Config = changed(rc)
 		// A move adds replicas. A factor that the cluster cannot place would stop a restore.
 		if factor, known := factors[t.Name]; known {
-			topics[i].ReplicationFactor = min(int16(factor), t.ReplicationFactor)
+			topics[i].ReplicationFactor = min(int16(factor.Replicas), t.ReplicationFactor)
+			topics[i].Provisional = factor.Provisional
 		}
 	}
 	return nil

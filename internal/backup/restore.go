@@ -352,6 +352,8 @@ func (r *restorer) makeTopic(ctx context.Context, t chosen) error {
 	factor := t.ReplicationFactor
 	if r.opts.ReplicationFactor > 0 {
 		factor = r.opts.ReplicationFactor
+	} else if t.Provisional {
+		factor = -1
 	}
 	resp, err := r.src.adm.CreateTopic(ctx, int32(len(t.Partitions)), factor, set, t.into)
 	if err != nil && resp.ErrMessage != "" {

@@ -56,7 +56,7 @@ func (b *Broker) summary(v *cluster.View, name string) (kafka.TopicInfo, bool) {
 }
 
 func (b *Broker) summarize(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
-	info := kafka.TopicInfo{Name: name, Internal: kafka.InternalTopic(name), Factor: t.ReplicationFactor, Config: t.Config}
+	info := kafka.TopicInfo{Name: name, Internal: kafka.InternalTopic(name), Factor: t.ReplicationFactor, Provisional: t.Provisional, Config: t.Config}
 	if id, err := uuid.Parse(t.ID); err == nil {
 		info.ID = id
 	}

@@ -45,7 +45,7 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 			made[i] = kafka.CreatedTopic{Err: b.createError(topics[j].Name, errs[j])}
 		} else if id, err := uuid.Parse(stored[j].ID); err == nil {
 			made[i].ID = id
-			if topics[j].ReplicationFactor == 2 {
+			if topics[j].ReplicationFactor == 2 && !topics[j].Provisional {
 				b.Logger.Warn("a topic with two replicas is unavailable while either node is down", "do", "use three replicas, or --raise-two-replicas", "topic", topics[j].Name)
 			}
 		}
@@ -71,9 +71,9 @@ func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec, tieri
 		return t, configError(err)
 	}
 	if t.ReplicationFactor <= 0 {
-		// Nodes that are away for the moment count: a topic that was made with
-		// fewer replicas would keep them.
-		t.ReplicationFactor = int16(min(3, b.known(v)))
+		// Nodes that are down count, so that an outage does not give a topic fewer replicas.
+		t.ReplicationFactor = int16(min(cluster.DefaultReplicas, b.known(v)))
+		t.Provisional = t.ReplicationFactor < cluster.DefaultReplicas
 	}
 	if raise, _ := b.configs(v).Broker(config.RaiseTwoReplicas); raise.Value == "true" && t.ReplicationFactor == 2 && spec.Assignments == nil && b.known(v) >= 3 {
 		t.ReplicationFactor = 3
@@ -162,7 +162,7 @@ func (b *Broker) created(t cluster.NewTopic, err error) kafka.CreatedTopic {
 	if err != nil {
 		return kafka.CreatedTopic{Err: err}
 	}
-	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Configs: b.topicEntries(b.Store.View(), t.Config)}
+	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Provisional: t.Provisional, Configs: b.topicEntries(b.Store.View(), t.Config)}
 }
 
 // registerWait is how long a new topic waits for nodes that are there and not

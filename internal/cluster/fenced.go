@@ -141,6 +141,7 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 		b.delete(keys.Wish(c.Node), c.Revision)
 	case Enlarge:
 		b.topic(c).ReplicationFactor = c.Topic.ReplicationFactor
+		b.topic(c).Provisional = c.Topic.Provisional
 	case Place, Follow:
 		if c.Kind == Place {
 			b.place(c)

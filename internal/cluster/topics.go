@@ -12,11 +12,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+// DefaultReplicas is the replication factor of a topic for which nobody chooses one.
+const DefaultReplicas = 3
+
 // NewTopic is a topic to create.
 type NewTopic struct {
 	Name              string
 	Partitions        int32
 	ReplicationFactor int16
+	Provisional       bool // as in Topic
 	Config            map[string]string
 	Replicas          map[int32][]int32 // as in Topic
 	Mirror            TopicMirror
@@ -114,6 +118,7 @@ func (s *Store) newTopic(n NewTopic, t *Topic) ([]byte, error) {
 		return nil, err
 	}
 	*t = Topic{ID: uuid.New().String(), Partitions: n.Partitions, ReplicationFactor: n.ReplicationFactor, Config: maps.Clone(n.Config), Replicas: n.Replicas, Mirror: n.Mirror}
+	t.Provisional = n.Provisional
 	t.TieringEpoch = s.View().TieringEpoch(Topic{}, n.Config)
 	return encodeTopic(t)
 }

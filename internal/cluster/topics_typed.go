@@ -27,6 +27,7 @@ type typedTopic struct {
 	Config            map[string]json.RawMessage `json:"config"` // null resets a setting
 	Replicas          map[int32][]int32          `json:"replicas"`
 	Placed            int32                      `json:"placed"`
+	Provisional       bool                       `json:"provisional"`
 	TieringEpoch      int32                      `json:"tiering_epoch"`
 	Mirror            *TopicMirror               `json:"mirror"`
 	Delete            bool                       `json:"delete"`
@@ -104,6 +105,9 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 		return t, false, fmt.Errorf("the replication factor is %d: an operation of kind %s changes it", last.ReplicationFactor, OpReplicationFactor)
 	case typed.Replicas != nil && !maps.EqualFunc(typed.Replicas, last.Replicas, slices.Equal):
 		return t, false, fmt.Errorf("an operation of kind %s changes replicas", OpMove)
+	}
+	if typed.ID == "" && typed.ReplicationFactor != nil && t.ReplicationFactor < DefaultReplicas {
+		t.Provisional = false // the operator has chosen it
 	}
 	if t.Config, err = typedConfig(last.Config, typed.Config); err != nil {
 		return t, false, err

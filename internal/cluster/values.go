@@ -111,6 +111,10 @@ type Topic struct {
 	// an assignment has lost it, and is never placed anew. The winner raises it in
 	// the transaction that places.
 	Placed int32 `json:"placed,omitempty"`
+	// Provisional says that nobody chose ReplicationFactor, and that the cluster was too small for DefaultReplicas.
+	// The controller clears it when the partitions have those, or when somebody chooses. Older programs
+	// ignore it, and drop it when they write the key.
+	Provisional bool `json:"provisional,omitempty"`
 	// TieringEpoch counts how often tiered storage was enabled or disabled.
 	TieringEpoch int32 `json:"tiering_epoch,omitempty"`
 	// Mirror is zero unless a mirror has created the topic.

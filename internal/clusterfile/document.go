@@ -45,6 +45,8 @@ type configured struct {
 type topic struct {
 	configured
 	partitions, factor int // 0: the cluster's default for a new topic, and otherwise unchanged
+
+	provisional bool // in a cluster: nobody chose the factor, and it rises by itself
 }
 
 type user struct {

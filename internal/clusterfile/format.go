@@ -39,7 +39,7 @@ func formatTopic(name string, t topic) *yaml.Node {
 	if t.partitions > 0 {
 		put(entry, "partitions", value(strconv.Itoa(t.partitions)))
 	}
-	if t.factor > 0 {
+	if t.factor > 0 && !t.provisional {
 		put(entry, "replication-factor", value(strconv.Itoa(t.factor)))
 	}
 	return withSettings(entry, t.config)

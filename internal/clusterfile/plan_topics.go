@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -85,6 +86,10 @@ func (p *planner) planTopicSize(name string) {
 		p.refused.addf(to.line, "topic %s has %d partitions, and none can be removed: use that number or more", name, from.partitions)
 	}
 	switch {
+	case to.factor == from.factor && from.provisional && to.factor < cluster.DefaultReplicas:
+		fixed := Change{Action: set, Kind: "topic", Name: name, Details: []string{fmt.Sprintf("replication-factor: the default -> %d", to.factor)}}
+		request := alter(kmsg.ConfigResourceTypeTopic, name, nil, settings{config.ReplicationFactor: strconv.Itoa(to.factor)})
+		p.factors = append(p.factors, step[alteration]{fixed, to.line, request})
 	case to.factor == 0 || to.factor == from.factor:
 	case to.factor == 2 && from.factor == 3: // as after a creation with --raise-two-replicas
 		p.Warnings.addf(to.line, "topic %s keeps three replicas, because two would not survive the loss of a node; raftsman topic set lowers it anyway", name)

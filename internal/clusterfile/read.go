@@ -138,7 +138,8 @@ func (c *Cluster) readTopics(ctx context.Context, s *state, want *Document) erro
 		s.mirrored[r.ResourceName] = clientutil.MirrorHoldOf(r)
 		t := s.topics[r.ResourceName]
 		if factor, ok := clientutil.FactorOf(r); ok {
-			t.factor = factor
+			t.factor = factor.Replicas
+			t.provisional = factor.Provisional
 		}
 		t.config = s.own(r, config.DynamicTopic, config.Topic)
 		s.topics[r.ResourceName] = t

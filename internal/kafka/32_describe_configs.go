@@ -48,7 +48,7 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
 		if err == nil && resource.Type == ConfigTopic && clientutil.AsksForFactor(req) {
 			if t, ok := s.backend.TopicSummary(resource.Name); ok {
-				clientutil.SetFactor(&rr, t.Factor)
+				clientutil.SetFactor(&rr, clientutil.Factor{Replicas: int(t.Factor), Provisional: t.Provisional})
 			}
 		}
 		for j := range entries {

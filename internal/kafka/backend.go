@@ -64,11 +64,12 @@ type Broker struct {
 
 // TopicInfo is a topic as the cluster knows it.
 type TopicInfo struct {
-	Name       string
-	ID         [16]byte
-	Internal   bool
-	Factor     int16           // the replication factor that it was given
-	Partitions []PartitionInfo // ordered by Index, which starts at 0 and has no gaps
+	Name        string
+	ID          [16]byte
+	Internal    bool
+	Factor      int16           // the replication factor that it was given
+	Provisional bool            // see cluster.Topic
+	Partitions  []PartitionInfo // ordered by Index, which starts at 0 and has no gaps
 	// MaxMessageBytes bounds one batch (max.message.bytes); 0 means
 	// Limits.MaxMessageBytes.
 	MaxMessageBytes int

@@ -83,6 +83,7 @@ type CreateTopicSpec struct {
 type CreatedTopic struct {
 	ID                [16]byte // zero with ValidateOnly
 	ReplicationFactor int16
+	Provisional       bool           // see cluster.Topic
 	Configs           []config.Entry // all of them, ordered by name
 	Err               error
 }

@@ -78,7 +78,7 @@ func (p *preview) read(ctx context.Context, kind kmsg.ConfigResourceType, names 
 		default:
 			own := Own(d, config.DynamicTopic, config.Topic)
 			if factor, known := clientutil.FactorOf(d); known {
-				own[config.ReplicationFactor] = strconv.Itoa(factor)
+				own[config.ReplicationFactor] = strconv.Itoa(factor.Replicas)
 			}
 			p.before.Topics[d.ResourceName] = own
 		}

@@ -72,7 +72,7 @@ func (r *round) create(ctx context.Context, p planner, topics []source.Topic) {
 		t := topics[i]
 		if r.failed("topic-not-created", t.Name, checked.Err); checked.Err == nil {
 			valid = append(valid, cluster.NewTopic{
-				Name: t.Name, Partitions: t.Partitions, ReplicationFactor: checked.ReplicationFactor, Config: specs[i].Config,
+				Name: t.Name, Partitions: t.Partitions, ReplicationFactor: checked.ReplicationFactor, Provisional: checked.Provisional, Config: specs[i].Config,
 				Mirror: cluster.TopicMirror{Name: r.name, ClusterID: r.source.ID, TopicID: t.ID, State: wantedState(r.mirror, t.Name)},
 			})
 		}

@@ -118,7 +118,7 @@ docs/operations/backup.md`,
 	f.StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
 	f.StringToStringVar(&rename, "rename", nil, "restore a topic under another name, OLD=NEW; may be repeated")
 	f.StringArrayVar(&config, "config", nil, "override a setting of the created topics, NAME=VALUE; may be repeated")
-	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup")
+	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup, or the default if nobody chose it")
 	f.BoolVar(&opts.NoGroups, "no-groups", false, "do not restore group offsets")
 	f.BoolVar(&opts.OverwriteGroups, "overwrite-groups", false, "replace offsets that groups have committed in this cluster")
 	kafka.Bind(cmd)

@@ -44,7 +44,7 @@ func newTopicCreate() *cobra.Command {
 			}
 			return eachTopic(cmd, &c.kafka, c.format, args, len(args) == 1, func(ctx context.Context, call topicCall) (topicCreated, error) {
 				created, err := c.create(ctx, call, values)
-				if err == nil {
+				if err == nil && c.replicas > 0 {
 					warnOfPairs(cmd, call.name, created.ReplicationFactor)
 				}
 				return created, err

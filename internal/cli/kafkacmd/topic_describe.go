@@ -25,6 +25,8 @@ import (
 // topicDescription is a topic with its partitions.
 type topicDescription struct {
 	topicInfo
+	// Provisional says that nobody chose the replication factor, and that it has yet to rise.
+	Provisional bool `json:"provisional,omitempty"`
 	// Settings are the configurations that are not at their default, with what
 	// says so; Config of topicInfo has those that were set for the topic itself.
 	Settings       []topicSetting  `json:"settings"`
@@ -170,9 +172,11 @@ func (d *topicDescription) correctFactor(ctx context.Context, client *kgo.Client
 	if err != nil {
 		return fmt.Errorf("get the replication factor of topic %q: %w", d.Name, err)
 	}
-	if factor, known := factors[d.Name]; known && (d.ReplicationFactor == 0 || d.ReplicationFactor > factor) {
-		d.ReplicationFactor = factor
+	factor, known := factors[d.Name]
+	if known && (d.ReplicationFactor == 0 || d.ReplicationFactor > factor.Replicas) {
+		d.ReplicationFactor = factor.Replicas
 	}
+	d.Provisional = factor.Provisional
 	return nil
 }
 
@@ -195,7 +199,11 @@ func (d *topicDescription) table(w io.Writer) {
 	output.Cells(w, "topic", d.Name)
 	output.Cells(w, "id", d.ID)
 	output.Cells(w, "partitions", d.Partitions)
-	output.Cells(w, "replication factor", d.ReplicationFactor)
+	if d.Provisional {
+		output.Cells(w, "replication factor", d.ReplicationFactor, "(rises to 3 with three nodes)")
+	} else {
+		output.Cells(w, "replication factor", d.ReplicationFactor)
+	}
 	if d.Mirrored {
 		output.Cells(w, "mirrored", "read-only until promoted", "(see raftsman mirror status)")
 	}

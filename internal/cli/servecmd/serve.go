@@ -118,7 +118,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.ReplicaSelector, "replica-selector", node.ReadLeader, "where consumers with a client.rack read: leader, or rack-aware (an in-sync replica in their rack)")
 	f.BoolVar(&c.AutoCreateTopics, "auto-create-topics", true, "create a topic when a client requests one that does not exist, as Kafka does")
 	f.Int32Var(&c.DefaultPartitions, "default-partitions", 1, "default number of partitions of a new topic")
-	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "default replication factor of a new topic; 0: three, or the number of nodes if lower")
+	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "default replication factor of a new topic; 0: three, or fewer until the cluster has three nodes")
 	f.BoolVar(&c.RaiseTwoReplicas, "raise-two-replicas", false, "give three replicas to a topic that is created with two, which would not survive the loss of a node (raise.two.replicas.enable)")
 	f.Int32Var(&c.MessageMaxBytes, "message-max-bytes", 1_048_588, "default max.message.bytes of topics")
 	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits; the default is lower with little memory")

@@ -23,7 +23,7 @@
 //   - retireShards writes a tombstone for each empty shard.
 //   - evacuate moves replicas off nodes that are decommissioned, or down for longer than RebuildDelay.
 //   - splitLarge splits shards that exceed their limits. Operations and the balancer also split.
-//   - enlarge and followSize adjust replication factors.
+//   - enlarge, followSize and raiseProvisional adjust replication factors.
 //   - followShards updates the copy of a shard's placement in its partitions' assignments.
 //   - balance evens out racks, partitions and bytes, and balanceLeaders the preferred leaders.
 //

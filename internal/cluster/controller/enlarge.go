@@ -22,10 +22,7 @@ func enlarge(w *world) {
 				continue
 			}
 			topic.ReplicationFactor = int16(want)
-			w.changes = append(w.changes, Change{
-				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
-				Reason: fmt.Sprintf("%d nodes accept replicas now, and it needs %d", len(w.takers), want),
-			})
+			w.writeFactor(name, topic, fmt.Sprintf("%d nodes accept replicas now, and it needs %d", len(w.takers), want))
 		}
 		for _, g := range groups {
 			if !g.pinned {
@@ -33,6 +30,11 @@ func enlarge(w *world) {
 			}
 		}
 	}
+}
+
+// writeFactor plans to store a topic's ReplicationFactor and Provisional.
+func (w *world) writeFactor(name string, topic cluster.Topic, reason string) {
+	w.changes = append(w.changes, Change{Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic, Reason: reason})
 }
 
 // addReplicas gives a raft group all its missing replicas at once. With an intermediate two, the loss
@@ -81,15 +83,16 @@ func followSize(w *world) {
 			continue
 		case fewest > int(topic.ReplicationFactor):
 			topic.ReplicationFactor = int16(fewest)
+		case topic.Provisional && topic.ReplicationFactor == cluster.DefaultReplicas:
+			continue // its partitions are still getting their replicas
 		case most < int(topic.ReplicationFactor) && most >= w.facts.Replicas[name] && slices.Contains(requested[name], most):
 			topic.ReplicationFactor = int16(most)
 		default:
 			continue
 		}
-		w.changes = append(w.changes, Change{
-			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
-			Reason: "all its partitions have that many",
-		})
+		topic.Provisional = false
+		w.resizing[name] = true
+		w.writeFactor(name, topic, "all its partitions have that many")
 	}
 }
 

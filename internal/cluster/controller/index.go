@@ -17,6 +17,8 @@ type index struct {
 	shards map[int32]*shardIndex // 0 lists the partitions that are in no shard
 	sizes  map[int32]sizes       // the last that each node has reported
 	open   map[string]bool
+
+	provisional map[string]bool // the topics with Topic.Provisional
 }
 
 // sizes are bytes by topic and partition.
@@ -31,7 +33,10 @@ type shardIndex struct {
 }
 
 func newIndex() *index {
-	return &index{topics: map[string][]*partition{}, shards: map[int32]*shardIndex{}, sizes: map[int32]sizes{}, open: map[string]bool{}}
+	return &index{
+		topics: map[string][]*partition{}, shards: map[int32]*shardIndex{}, sizes: map[int32]sizes{},
+		open: map[string]bool{}, provisional: map[string]bool{},
+	}
 }
 
 // follow updates the index to a view, and returns the open topics, sorted.
@@ -41,6 +46,11 @@ func (x *index) follow(v *cluster.View) (open []string) {
 	open = slices.Sorted(maps.Keys(x.open))
 	for _, name := range open {
 		x.relist(name, strays[name])
+		if v.Topics.Get(name).Provisional {
+			x.provisional[name] = true
+		} else {
+			delete(x.provisional, name)
+		}
 	}
 	for number, s := range x.shards {
 		if _, exists := v.Shards[number]; !exists && len(s.partitions) == 0 {

@@ -69,12 +69,14 @@ func (m *model) apply(changes []Change) error {
 			m.Assignments.Set(c.TP, a)
 		case cluster.Enlarge:
 			t := m.Topics.Get(c.TP.Topic)
-			if t.ModRevision == m.Revision && t.ReplicationFactor == c.Topic.ReplicationFactor {
+			same := t.ReplicationFactor == c.Topic.ReplicationFactor && t.Provisional == c.Topic.Provisional
+			if t.ModRevision == m.Revision && same {
 				continue // two operations ask for the same, and cluster.Fenced merges them
 			}
-			if t.ModRevision != c.Topic.ModRevision || t.ReplicationFactor == c.Topic.ReplicationFactor {
+			if t.ModRevision != c.Topic.ModRevision || same {
 				return fmt.Errorf("%s: it has %d", c, t.ReplicationFactor)
 			}
+			t.Provisional = c.Topic.Provisional
 			t.ReplicationFactor, t.ModRevision = c.Topic.ReplicationFactor, m.Revision
 			m.Topics.Set(c.TP.Topic, t)
 		case cluster.Remove:
@@ -161,13 +163,13 @@ func (m *model) do(t testing.TB, line string) string {
 		m.Nodes[id] = n
 	case "lost": // lost 1: the node's registration is gone
 		delete(m.Nodes, int32(num(args[0], 0)))
-	case "topic": // topic name id=… partitions=… rf=… [on=1:2,2:3]: the nodes chosen for the last partitions
+	case "topic": // topic name id=… partitions=… rf=… [provisional=yes] [on=1:2,2:3]: the nodes chosen for the last partitions
 		create := m.Revision
 		if old, ok := m.Topics.Lookup(args[0]); ok && old.ID == opts["id"] {
 			create = old.CreateRevision
 		}
 		m.Topics.Set(args[0], cluster.Topic{ID: opts["id"], Partitions: int32(num(opts["partitions"], 1)),
-			ReplicationFactor: int16(num(opts["rf"], 1)), CreateRevision: create, Replicas: m.Topics.Get(args[0]).Replicas})
+			ReplicationFactor: int16(num(opts["rf"], 1)), Provisional: opts["provisional"] != "", CreateRevision: create, Replicas: m.Topics.Get(args[0]).Replicas})
 		if on := strings.Split(opts["on"], ","); opts["on"] != "" {
 			m.Topics.Set(args[0], wanting(m.Topics.Get(args[0]), on))
 		}

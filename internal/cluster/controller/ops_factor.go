@@ -32,12 +32,11 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 		op.Reason = fmt.Sprintf("waits: the key topics/%s is invalid or missing, fix it first", op.Topic)
 		return
 	}
-	known := topic.ReplicationFactor == op.ReplicationFactor
+	known := topic.ReplicationFactor == op.ReplicationFactor && !topic.Provisional
 	if !known {
 		topic.ReplicationFactor = op.ReplicationFactor
-		o.changes = append(o.changes, Change{
-			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator requested it",
-		})
+		topic.Provisional = false
+		o.writeFactor(op.Topic, topic, "an operator requested it")
 	}
 	op.Reason = ""
 	progress := cluster.Progress{Total: int(topic.Partitions)}

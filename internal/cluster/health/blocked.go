@@ -103,8 +103,12 @@ func fragile(in *Input) (found []Finding) {
 		{single, "%s with one replica (%s): partitions stop while their node is down, and are lost with its disk"},
 	} {
 		if topics := slices.Compact(g.topics); len(topics) > 0 {
-			do := "raftsman topic set " + in.Reader.name(topics[0]) + " --replication-factor 3"
-			if len(in.Nodes) < 3 {
+			chosen := slices.IndexFunc(topics, func(name string) bool { return !in.View.Topics.Get(name).Provisional })
+			do := "raftsman topic set " + in.Reader.name(topics[max(chosen, 0)]) + " --replication-factor 3"
+			switch {
+			case chosen < 0:
+				do = "they get three replicas by themselves once three nodes are ready and have room: raftsman node list"
+			case len(in.Nodes) < 3:
 				do = "add a third node, and then: " + do
 			}
 			found = append(found, Finding{Kind: "topics-not-redundant", Severity: Info, What: fmt.Sprintf(g.what, plural(len(topics), "topic"), in.Reader.some(topics)), Do: do})

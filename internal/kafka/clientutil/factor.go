@@ -11,6 +11,15 @@ import (
 // not give a topic's replication factor, because a partition has more replicas while it moves.
 const tagFactor = 10004
 
+// tagProvisional is an empty tagged field beside tagFactor in a response.
+const tagProvisional = 10014
+
+// Factor is a topic's replication factor.
+type Factor struct {
+	Replicas    int
+	Provisional bool // nobody chose it, and it rises with the cluster
+}
+
 // AskForFactor makes the response have each topic's replication factor.
 func AskForFactor(req *kmsg.DescribeConfigsRequest) { req.UnknownTags.Set(tagFactor, nil) }
 
@@ -21,20 +30,23 @@ func AsksForFactor(req *kmsg.DescribeConfigsRequest) bool {
 }
 
 // SetFactor responds to AskForFactor.
-func SetFactor(topic *kmsg.DescribeConfigsResponseResource, factor int16) {
-	topic.UnknownTags.Set(tagFactor, binary.BigEndian.AppendUint16(nil, uint16(factor)))
+func SetFactor(topic *kmsg.DescribeConfigsResponseResource, factor Factor) {
+	topic.UnknownTags.Set(tagFactor, binary.BigEndian.AppendUint16(nil, uint16(factor.Replicas)))
+	if factor.Provisional {
+		topic.UnknownTags.Set(tagProvisional, nil)
+	}
 }
 
 // FactorOf returns the value of SetFactor, which earlier versions do not send.
-func FactorOf(topic *kmsg.DescribeConfigsResponseResource) (int, bool) {
+func FactorOf(topic *kmsg.DescribeConfigsResponseResource) (Factor, bool) {
 	if value, _ := tagValue(&topic.UnknownTags, tagFactor); len(value) == 2 {
-		return int(binary.BigEndian.Uint16(value)), true
+		return Factor{Replicas: int(binary.BigEndian.Uint16(value)), Provisional: hasTag(&topic.UnknownTags, tagProvisional)}, true
 	}
-	return 0, false
+	return Factor{}, false
 }
 
 // Factors returns the replication factors of topics. It leaves out those that the server does not report.
-func Factors(ctx context.Context, client kmsg.Requestor, topics ...string) (map[string]int, error) {
+func Factors(ctx context.Context, client kmsg.Requestor, topics ...string) (map[string]Factor, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	AskForFactor(req)
 	for _, name := range topics { // one setting, because none would mean all
@@ -46,9 +58,9 @@ func Factors(ctx context.Context, client kmsg.Requestor, topics ...string) (map[
 	if err != nil {
 		return nil, err
 	}
-	factors := make(map[string]int)
+	factors := make(map[string]Factor)
 	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		if factor, _ := FactorOf(&r); factor > 0 {
+		if factor, _ := FactorOf(&r); factor.Replicas > 0 {
 			factors[r.ResourceName] = factor
 		}
 	}

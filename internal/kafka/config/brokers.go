@@ -32,7 +32,7 @@ var brokerTable = []Def{
 	{Name: "broker.rack", Type: String, ReadOnly: true, Unset: true, Doc: "The node's rack (--rack)."},
 	{Name: "connections.max.reauth.ms", Type: Long, Default: "0", ReadOnly: true, Doc: "How long a SASL login lasts; 0: no limit (--sasl-max-session)."},
 	{Name: "default.replication.factor", Type: Int, Default: "3", valid: between(1, 9),
-		Doc: "Default replication factor; if unset, three or the number of nodes if lower (--default-replication-factor)."},
+		Doc: "Default replication factor; if unset, three, or fewer until the cluster has three nodes (--default-replication-factor)."},
 	{Name: DeleteTopicEnable, Type: Boolean, Default: "true", Level: featurelevel.Protection, Doc: "Whether topics can be deleted."},
 	{Name: "follower.replication.throttled.rate", Type: Long, Unset: true, valid: atLeast(0),
 		Doc: "Bytes per second that throttled replicas fetch."},
