@@ -62,7 +62,7 @@ func TestMissingFiles(t *testing.T) {
 		{"--etcd-user root --etcd-password-file /does/not/exist", "--etcd-password-file", exitcode.Failed},
 		{"--etcd-password-file /does/not/exist", "--etcd-password-file", exitcode.Usage}, // whose password?
 	} {
-		_, err := execute(t, append([]string{"serve", "--data-dir", t.TempDir()}, strings.Fields(tc.line)...)...)
+		_, err := execute(t, append([]string{"serve", "--insecure", "--data-dir", t.TempDir()}, strings.Fields(tc.line)...)...)
 		if err == nil || !strings.Contains(err.Error(), tc.flag) || exitcode.Of(err) != tc.code {
 			t.Errorf("%s: got %v (exit code %d), want %s and exit code %d", tc.line, err, exitcode.Of(err), tc.flag, tc.code)
 		}

@@ -34,6 +34,14 @@ const (
 	ListenerPlaintext     = "plaintext"      // nothing: a client that does not log in is User:ANONYMOUS
 )
 
+// flag is the one that sets the listener's address.
+func (l KafkaListener) flag() string {
+	if l.Name == DefaultListener {
+		return "--kafka-addr"
+	}
+	return "--kafka-listener " + l.Name
+}
+
 // withoutTLS reports whether the listener is meant for clients without TLS.
 func (l KafkaListener) withoutTLS() bool {
 	return l.Security == ListenerSASLPlaintext || l.Security == ListenerPlaintext

@@ -59,6 +59,7 @@ type Security struct {
 
 	// AllowPlaintext also serves connections without TLS or a login, as User:ANONYMOUS, and talks
 	// to nodes that are not secured (--allow-plaintext). It is for securing a running cluster.
+	// Beyond loopback it needs Config.Insecure.
 	AllowPlaintext bool
 	// ACLReportOnly allows what the ACLs deny, and writes it to the audit log (--acl-report-only).
 	ACLReportOnly bool

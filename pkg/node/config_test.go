@@ -109,7 +109,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"": true, "auto": true, "host:9092": true, "10.0.0.1:0": true, "[::1]:9092": true,
 		"host": false, ":9092": false, "0.0.0.0:9092": false, "[::]:9092": false, "host:x": false,
 	} {
-		c := Config{DataDir: "d", Listeners: []KafkaListener{{Name: DefaultListener, Addr: "0.0.0.0:9092", Advertise: advertise}}}
+		c := Config{DataDir: "d", Insecure: true, Listeners: []KafkaListener{{Name: DefaultListener, Addr: "0.0.0.0:9092", Advertise: advertise}}}
 		if err := c.Validate(); (err == nil) != ok {
 			t.Errorf("%q: got %v", advertise, err)
 		}

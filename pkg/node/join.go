@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/join"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -57,33 +59,27 @@ type Join struct {
 // (*Node).Run itself. Where the cluster was found, the addresses that cfg leaves empty are on
 // the interface that it was found from.
 func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Context) error) (err error) {
-	given := !j.EtcdAsFallback && (len(cfg.Etcd.Endpoints) > 0 || cfg.Etcd.DiscoverySRV != "")
-	unplaced := cfg.emptyAddresses()
-	host := cfg.chosenHost()
-	cfg.Security.Enabled = cfg.Security.Enabled || j.Token != ""
-	if cfg.setDefaults(); j.Discover && j.Via != "" && j.Token == "" || j.Bootstrap && !j.Discover && !cfg.Security.Enabled {
-		return errors.New("use either Join.Via or Join.Discover, and Join.Bootstrap only with the latter or with security")
+	if j.Discover && j.Via != "" && j.Token == "" {
+		return errors.New("use either Join.Via or Join.Discover")
 	}
-	j.Bootstrap = j.Bootstrap && j.Token == "" // a token is for a cluster that exists
-	cfg.Security.Bootstrap = cfg.Security.Bootstrap || j.Bootstrap
-	if err := cfg.Validate(); err != nil {
+	e, err := newEntry(ctx, cfg, j)
+	if err != nil {
 		return err
 	}
-	cfg.board = new(jobs.Board) // the embedded etcd reports too
-	id, ok, err := datadir.Owner(vfs.OS, cfg.DataDir)
+	c := e.cfg
+	c.board = new(jobs.Board) // the embedded etcd reports too
+	id, ok, err := datadir.Owner(vfs.OS, c.DataDir)
 	if err != nil && !ok {
 		return err
 	}
-	if err := datadir.CheckWALDir(vfs.OS, cfg.DataDir, cfg.WALDir, id); err != nil {
+	if err := datadir.CheckWALDir(vfs.OS, c.DataDir, c.WALDir, id); err != nil {
 		return err
 	}
-	if err := datadir.MakeRoomForEtcd(vfs.OS, cfg.DataDir); err != nil {
+	if err := datadir.MakeRoomForEtcd(vfs.OS, c.DataDir); err != nil {
 		return err
 	}
-	e := entry{
-		Join: j, cfg: &cfg, nodeID: id.NodeID, clusterID: id.ClusterID, at: join.Location{Host: host, Name: cfg.peerName()},
-		unplaced: unplaced, etcdGiven: given, secures: cfg.Security.Bootstrap,
-	}
+	e.nodeID = id.NodeID
+	e.clusterID = id.ClusterID
 	open := e.open
 	if j.Seeds != "" {
 		open = e.openFromSeeds
@@ -91,17 +87,15 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	s, err := open(ctx)
 	switch {
 	case errors.Is(err, join.ErrOwnEtcd):
-		var p problems
-		p.add("--etcd-endpoints", strings.Join(cfg.Etcd.Endpoints, ","), "data directory %s belongs to a cluster with embedded etcd; omit this setting", cfg.DataDir)
-		return &ConfigError{p}
+		return refusal("--etcd-endpoints", strings.Join(c.Etcd.Endpoints, ","), "data directory %s belongs to a cluster with embedded etcd; omit this setting", c.DataDir)
 	case err != nil && ctx.Err() != nil:
-		cfg.Logger.Info("stopping before the cluster was found", "cause", context.Cause(ctx))
+		c.Logger.Info("stopping before the cluster was found", "cause", context.Cause(ctx))
 		return nil
 	case err != nil:
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	n, err := New(cfg)
+	n, err := New(*c)
 	if err != nil {
 		return err
 	}
@@ -122,11 +116,42 @@ type entry struct {
 	askSeeds  func(context.Context) []etcdmember.Whereabouts
 }
 
+// newEntry completes and checks the settings. It changes nothing on disk.
+func newEntry(ctx context.Context, cfg Config, j Join) (*entry, error) {
+	e := &entry{Join: j, cfg: &cfg}
+	e.etcdGiven = !j.EtcdAsFallback && (len(cfg.Etcd.Endpoints) > 0 || cfg.Etcd.DiscoverySRV != "")
+	e.unplaced = cfg.emptyAddresses()
+	e.at = join.Location{Host: cfg.chosenHost(), Name: cfg.peerName()}
+	cfg.Security.Enabled = cfg.Security.Enabled || j.Token != ""
+	cfg.setDefaults()
+	if j.Bootstrap && !j.Discover && !cfg.Security.Enabled {
+		return nil, errors.New("use Join.Bootstrap only with Join.Discover or with security")
+	}
+	e.Bootstrap = j.Bootstrap && j.Token == "" // a token is for a cluster that exists
+	cfg.Security.Bootstrap = cfg.Security.Bootstrap || e.Bootstrap
+	e.secures = cfg.Security.Bootstrap
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	record, err := etcdmember.ReadRecord(vfs.OS, cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.checkPlacement(ctx, record); err != nil {
+		return nil, err
+	}
+	if e.etcdGiven {
+		return e, cfg.refuseAnonymousEtcdAtFirst(ctx)
+	}
+	return e, nil
+}
+
 // open gets the node its certificate and its etcd, and completes its configuration.
 func (e *entry) open(ctx context.Context) (*join.Session, error) {
 	c := e.cfg
 	s, err := join.Open(ctx, join.Options{
-		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
+		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, MayCreate: e.refuseSecondCluster,
+		Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
 		Seeds: strings.Join(slices.Sorted(slices.Values(e.seeds)), ","), AskSeeds: e.askSeeds,
 		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
 		Secret: c.Secret, Logger: c.Logger, Board: c.board, OnEtcdFatal: c.OnDiskFailure, Registerer: c.Registerer,
@@ -156,6 +181,9 @@ func (e *entry) open(ctx context.Context) (*join.Session, error) {
 
 // secure implements join.Options.Secure.
 func (e *entry) secure(ctx context.Context, host, via string) (_ *etcdmember.TLS, err error) {
+	if err := e.checkEtcdHost(ctx, host); err != nil {
+		return nil, err
+	}
 	if e.cfg.Security.Enabled {
 		opts := e.cfg.enrollment(e.nodeID, host, e.at.Name)
 		opts.Token, opts.Via = e.Token, via
@@ -163,6 +191,32 @@ func (e *entry) secure(ctx context.Context, host, via string) (_ *etcdmember.TLS
 		e.cfg.credentials, err = enroll.Open(ctx, opts)
 	}
 	return e.cfg.etcdTLS(), err
+}
+
+// refuseSecondCluster implements join.Options.MayCreate. A node that has lost its disk may know nobody
+// to ask, but the other nodes of its cluster keep dialling it.
+func (e *entry) refuseSecondCluster(ctx context.Context, host string) error {
+	c := e.cfg
+	addr := c.PeerAddr
+	if slices.Contains(e.unplaced, &c.PeerAddr) {
+		_, port, _ := net.SplitHostPort(addr) // a default
+		addr = net.JoinHostPort(host, port)
+	}
+	ln, err := c.Listen("tcp", addr)
+	if err != nil {
+		return fmt.Errorf("can't listen on %s (--peer-addr): %w", addr, err)
+	}
+	caller := raftnet.AwaitCaller(ctx, ln)
+	if caller == nil {
+		return ctx.Err()
+	}
+	from, _, _ := net.SplitHostPort(caller.String())
+	remedy := "instead of --bootstrap give --join and --join-token (raftsman security join-token)"
+	if e.Seeds != "" {
+		remedy = "name its surviving nodes in --seeds"
+	}
+	return fmt.Errorf("a node at %s expects a node of its cluster at %s, so this empty node creates no second cluster: %s; "+
+		"for a new cluster, first stop the old nodes, or use another --peer-addr", from, addr, remedy)
 }
 
 // emptyAddresses returns the listeners' addresses that are left to their defaults.

@@ -4,6 +4,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -54,6 +55,9 @@ type Node struct {
 func New(cfg Config) (_ *Node, err error) {
 	cfg.setDefaults()
 	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := cfg.refuseAnonymousEtcdAtFirst(context.Background()); err != nil {
 		return nil, err
 	}
 	cfg.board = cmp.Or(cfg.board, new(jobs.Board))

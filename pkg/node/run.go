@@ -51,6 +51,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 	defer started()
 	for _, step := range []func() error{
 		func() error { return n.connect(stop, ctx) },
+		func() error { return n.cfg.refuseOpenEtcd(stop, n.etcd.Endpoints(), openEtcdRestartTimeout) },
 		func() error { defer identified.Store(true); return n.identify(stop) },
 		func() error { return n.openSecurity(stop, ctx) },
 		func() error { return n.rebuilder.Open(stop, n.openCore) },

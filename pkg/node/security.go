@@ -133,6 +133,7 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 		Self: n.ID(), Store: n.store, ClientDir: s.ClientDir, Plaintext: s.AllowPlaintext, RebuildDelay: n.cfg.ReplicaRebuildDelay,
 		Gate: n.gate, AdminPassword: s.AdminPassword, SuperUsers: s.SuperUsers, Flags: n.cfg.accessFlags(),
 		Addresses: profile.Profile{Brokers: []string{n.kafkaLns[0].Advertised}, HTTP: []string{httpAddr}},
+		CheckEtcd: func(ctx context.Context) error { return n.cfg.refuseOpenEtcd(ctx, n.etcd.Endpoints(), openEtcdTimeout) },
 	}
 	if s.EtcdUsesNodeCerts {
 		for _, endpoint := range n.etcd.Endpoints() {

@@ -3,12 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // recheckTimeout is how long etcd has to report that security was turned off while this node was down.
@@ -32,18 +30,5 @@ func (n *Node) openUnsecured(stop, ctx context.Context) error {
 		}
 		return cluster.ErrUnsecured
 	}})
-	n.warnIfExposed()
 	return nil
-}
-
-// warnIfExposed warns about the ports that other machines can reach.
-func (n *Node) warnIfExposed() {
-	all := []net.Listener{n.peerLn, n.httpLn}
-	for _, l := range n.kafkaLns {
-		all = append(all, l.Net)
-	}
-	if n.forwardLn != nil {
-		all = append(all, n.forwardLn.Net)
-	}
-	tlsnet.WarnIfExposed(n.log, all...)
 }

@@ -50,6 +50,13 @@ func (p *problems) add(flag string, value any, remedy string, args ...any) {
 	*p = append(*p, &Problem{flag, fmt.Sprint(value), fmt.Sprintf(remedy, args...)})
 }
 
+// refusal is a *ConfigError with one problem.
+func refusal(flag string, value any, remedy string, args ...any) error {
+	var p problems
+	p.add(flag, value, remedy, args...)
+	return &ConfigError{p}
+}
+
 // Validate says of each field that can't be used its flag, its value and what
 // to do, all in one *ConfigError. Zero values stand for their defaults. A file that
 // isn't there is another error: it may come later.
@@ -76,6 +83,7 @@ func (c Config) Validate() error {
 	c.SchemaRegistry.validate(&p)
 	c.Etcd.validate(&p)
 	c.validateAddresses(&p)
+	c.validateExposure(&p)
 	c.validateTopics(&p)
 	c.validateRaft(&p)
 	c.validateTiering(&p)
@@ -166,10 +174,7 @@ func (c *Config) validateAddresses(p *problems) {
 			p.add("--kafka-listener", l.Name, "two listeners have this name: give each its own")
 		}
 		names[l.Name] = true
-		flag := "--kafka-listener " + l.Name
-		if l.Name == DefaultListener {
-			flag = "--kafka-addr"
-		}
+		flag := l.flag()
 		addr(p, flag, l.Addr)
 		advertise(p, strings.Replace(flag, "-addr", "-advertise", 1), l.Advertise)
 		l.validateSecurity(p, &c.Security)

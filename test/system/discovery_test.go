@@ -54,7 +54,7 @@ func newLAN(t *testing.T, n int) *lan {
 func (l *lan) run(id int, args ...string) {
 	l.t.Helper()
 	p := l.Node(id)
-	p.Args = append([]string{"ip", "netns", "exec", l.lab.ns(id), harness.Binary(l.t, "raftsman"), "serve", "--data-dir", "data"}, args...)
+	p.Args = append([]string{"ip", "netns", "exec", l.lab.ns(id), harness.Binary(l.t, "raftsman"), "serve", "--insecure", "--data-dir", "data"}, args...)
 	p.MustStart()
 }
 

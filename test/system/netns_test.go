@@ -109,6 +109,7 @@ func (l *lab) move(c *cluster) {
 			}
 		}
 		p.Args = append([]string{"ip", "netns", "exec", l.ns(i + 1)}, p.Args...)
+		p.Args = append(p.Args, "--insecure")
 		c.Kafka[i] = strings.ReplaceAll(c.Kafka[i], "127.0.0.1", l.ip(i+1))
 		c.HTTP[i] = strings.ReplaceAll(c.HTTP[i], "127.0.0.1", l.ip(i+1))
 		p.MustStart()

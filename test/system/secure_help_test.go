@@ -36,6 +36,8 @@ type site struct {
 	*cluster
 	serve                [][]string // of each machine: the command without the flags that change
 	etcdClient, etcdPeer []string
+	externalEtcd         bool     // the nodes do not run the etcd at those addresses
+	lab                  *lab     // nil on loopback
 	written              []string // to the topic "lines"
 	program              string   // of the administrator's commands; default bin/raftsman
 }
@@ -62,7 +64,7 @@ func newSite(t *testing.T, n int) *site {
 func newLANSite(t *testing.T, n int) *site {
 	t.Helper()
 	l := newLAN(t, n)
-	s := &site{cluster: l.cluster}
+	s := &site{cluster: l.cluster, lab: l.lab}
 	s.WaitReady = s.awaitHealthcheck
 	for id := 1; id <= n; id++ {
 		s.Node(id).Env = child.Environ("GOMAXPROCS=1")

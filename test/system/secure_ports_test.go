@@ -77,7 +77,13 @@ func (s *site) refusesStrangers() {
 func (s *site) admitsOnly(client, node string) {
 	t := s.t
 	t.Helper()
-	for _, addr := range []string{s.etcdPeer[0], s.etcdClient[0]} {
+	embedded := []string{s.etcdPeer[0], s.etcdClient[0]}
+	if s.externalEtcd {
+		embedded = nil
+	}
+	urls := []string{s.HTTP[0] + "/nodes"}
+	for _, addr := range embedded {
+		urls = append(urls, addr+"/version")
 		s.until("etcd to serve TLS at "+addr, func() error {
 			_, _, err := getAs(t, profile.Profile{CA: s.adminProfile().CA, Cert: node, Key: node}, "https://"+addr+"/version")
 			return err
@@ -94,7 +100,7 @@ func (s *site) admitsOnly(client, node string) {
 	}
 	for _, cert := range []string{"", foreign.KeyPair(), client, node} {
 		p := profile.Profile{CA: s.adminProfile().CA, Cert: cert, Key: cert}
-		for _, url := range []string{s.etcdClient[0] + "/version", s.etcdPeer[0] + "/version", s.HTTP[0] + "/nodes"} {
+		for _, url := range urls {
 			if status, _, err := getAs(t, p, "https://"+url); (status == http.StatusOK) != (cert == node) {
 				t.Errorf("with the certificate %q at %s: %d, %v", cert, url, status, err)
 			}

@@ -18,16 +18,15 @@ func TestSecureARunningCluster(t *testing.T) {
 	plainEtcdctl := func(args ...string) (string, error) {
 		return tryRun(20*time.Second, append([]string{harness.Binary(t, "etcdctl"), "--endpoints", s.EtcdURL[0]}, args...)...)
 	}
-	s.up(1, "--discover", "--bootstrap", "--discover-timeout", "1s")
-	s.up(2, "--join", s.HTTP[0])
-	s.up(3, "--join", s.HTTP[0])
+	s.up(1, "--insecure", "--discover", "--bootstrap", "--discover-timeout", "1s")
+	s.up(2, "--insecure", "--join", s.HTTP[0])
+	s.up(3, "--insecure", "--join", s.HTTP[0])
 	s.awaitMembers(plainEtcdctl, "http", 1, 2, 3)
-	s.awaitLog(1, exposedWarning)
 	s.works("without security")
 
 	s.Stop(1)
 	s.refuses(1, "add --allow-plaintext until every node is secured", "--secure", "--bootstrap")
-	lenient := []string{"--secure", "--allow-plaintext", "--acl-report-only"}
+	lenient := []string{"--insecure", "--secure", "--allow-plaintext", "--acl-report-only"}
 	s.up(1, append(lenient, "--bootstrap")...)
 	for id := 2; id <= 3; id++ {
 		flags := s.joining(1, lenient...)
@@ -51,7 +50,7 @@ func TestSecureARunningCluster(t *testing.T) {
 
 	for id := 1; id <= 3; id++ {
 		s.Stop(id)
-		s.up(id)
+		s.up(id, "--insecure") // left over, and without effect
 	}
 	s.awaitNodes("three strict nodes", 3, enforces)
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)

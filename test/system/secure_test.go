@@ -176,7 +176,7 @@ func TestSecuredByDiscovery(t *testing.T) {
 	t.Parallel()
 	s := newLANSite(t, 2)
 	s.up(1, "--discover", "--bootstrap", "--secure", "--discover-timeout", "2s")
-	s.refuses(2, "--join-token", "--discover")
+	s.refuses(2, "--join-token", "--discover", "--insecure")
 	s.refuses(2, "--join-token", "--discover", "--bootstrap", "--secure")
 	s.up(2, "--discover", "--join-token-file", s.data(1, "client", enroll.TokenFile))
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2)
@@ -184,9 +184,4 @@ func TestSecuredByDiscovery(t *testing.T) {
 	if _, err := os.Stat(s.data(2, "client")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the second node has an administrator's settings: %v", err)
 	}
-	if strings.Contains(s.Node(1).Output(), exposedWarning) {
-		t.Error("a secured node warns that it is not")
-	}
 }
-
-const exposedWarning = "security is off: anyone who reaches these ports"

@@ -23,8 +23,12 @@ import (
 const vmPartitions = 6
 
 // vmSettings are those of docs/operations/install.md for three machines.
-const vmSettings = `data-dir: /var/lib/raftsman
-etcd-endpoints: [http://vm1:2379, http://vm2:2379, http://vm3:2379]
+const vmSettings = `insecure: true
+data-dir: /var/lib/raftsman
+etcd-endpoints: [https://vm1:2379, https://vm2:2379, https://vm3:2379]
+etcd-cacert: /etc/raftsman/etcd/ca.pem
+etcd-cert: /etc/raftsman/etcd/cert.pem
+etcd-key: /etc/raftsman/etcd/key.pem
 kafka-addr: 0.0.0.0:9092
 kafka-advertise: auto
 peer-addr: 0.0.0.0:7070
@@ -52,11 +56,14 @@ func TestSystemd(t *testing.T) {
 	}
 	securedUnits(t, vms)
 	done("secured nodes served")
+	certificates := t.TempDir()
+	makeEtcdCertificates(t, certificates, strings.NewReplacer())
 	for _, v := range vms {
 		v.copy(harness.Binary(t, "etcd"), "/usr/local/bin/etcd")
-		v.run("sh", "-ec", `cd /usr/share/doc/raftsman/examples && cp etcd.service /etc/systemd/system/
-			sed '/^ETCD_INITIAL_CLUSTER=/!s/vm1/'"$(hostname)"'/' etcd.default >/etc/default/etcd
-			systemctl daemon-reload && systemctl enable --now --no-block etcd`)
+		for _, name := range []string{"ca.pem", "cert.pem", "key.pem"} {
+			v.copy(filepath.Join(certificates, name), "/"+name)
+		}
+		v.run("sh", "-ec", "cd /\n"+strings.Join(manualCommands(t, "install.md", "With your own etcd")[2:], "\n"))
 		v.write("/etc/raftsman/raftsman.yaml", vmSettings)
 	}
 	var brokers []string

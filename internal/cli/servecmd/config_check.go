@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +35,8 @@ func newConfigCheck() *cobra.Command {
 		Short: "Fail if a node would refuse its settings",
 		Long: `Exits with 2 if raftsman serve would refuse the same flags, environment and file on this
 machine. FILE is the same as --config. It reads the certificates and secrets that the settings
-name, but does not try ports, etcd or the data directory, so the node may be running.`,
+name, and tries whether a secured node's external etcd serves anybody. It takes no port and
+writes nothing, so the node may be running. It does not read the variables of a systemd unit.`,
 		Example: `  raftsman config check && systemctl restart raftsman
   raftsman config check ./raftsman.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,7 +47,7 @@ name, but does not try ports, etcd or the data directory, so the node may be run
 			}
 			from, err := flags.load(cmd)
 			if err == nil {
-				err = cmdutil.Explain(flags.check(), from)
+				err = cmdutil.Explain(flags.check(cmd.Context()), from)
 			}
 			if err != nil {
 				return exitcode.Invalid(err)
@@ -60,7 +62,7 @@ name, but does not try ports, etcd or the data directory, so the node may be run
 }
 
 // check does what serve does before it changes anything.
-func (n *nodeFlags) check() (err error) {
+func (n *nodeFlags) check(ctx context.Context) (err error) {
 	if n.cfg.Security.AdminPassword, err = n.security.adminPassword(n.cfg.DataDir); err != nil {
 		return err
 	}
@@ -69,7 +71,12 @@ func (n *nodeFlags) check() (err error) {
 		return err
 	}
 	_, err = schema.New(schema.Config(cfg.SchemaRegistry))
-	return errors.Join(err, etcdclient.Target(cfg.Etcd).CheckFiles(), n.checkJoin(&cfg), checkCertificates(&cfg), checkDenyFile(&cfg))
+	err = errors.Join(err, etcdclient.Target(cfg.Etcd).CheckFiles(), n.checkJoin(&cfg), checkCertificates(&cfg), checkDenyFile(&cfg))
+	if err != nil {
+		return err
+	}
+	unplaced, way := n.entry()
+	return node.Check(ctx, unplaced, way)
 }
 
 func checkDenyFile(cfg *node.Config) error {

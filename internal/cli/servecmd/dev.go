@@ -30,12 +30,12 @@ real node, so it ignores them with a warning.
 
 With --secure it creates a CA, certificates and the user admin, and secures every port. The
 directory client in --data-dir gets ca.pem, profile.yaml for raftsman, librdkafka.conf for
-kcat -F, java.properties, and etcdctl.env.`,
+kcat -F, java.properties, and etcdctl.env. A --host beyond loopback needs --secure or --insecure.`,
 		Example: `  raftsman dev
   raftsman dev --secure --data-dir ./data
   raftsman dev --data-dir ./data --kafka-port 19092 --http-port 18080 --etcd-port 12379
   raftsman dev --nodes 1 --kafka-port 0 --http-port 0 --etcd-port 0 -o json
-  raftsman dev --nodes 1 --host 0.0.0.0 --advertise localhost:19092   # behind docker run -p 19092:9092`,
+  raftsman dev --insecure --nodes 1 --host 0.0.0.0 --advertise localhost:19092   # behind docker run -p 19092:9092`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd) },
 	}

@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/localcluster"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -55,11 +57,24 @@ func (d *devFlags) options() (opts localcluster.Options, err error) {
 		cmdutil.Observe(cfg)
 		return nil
 	}
+	if err := checkDevExposure(&opts); err != nil {
+		return opts, exitcode.Invalid(err)
+	}
 	if err := opts.Config.Validate(); err != nil {
 		return opts, err
 	}
 	_, err = schema.New(schema.Config(opts.Config.SchemaRegistry)) // Validate does not read its files
 	return opts, err
+}
+
+// checkDevExposure refuses a port that would serve strangers, before etcd starts.
+func checkDevExposure(opts *localcluster.Options) error {
+	cfg := opts.Config.WithDefaults()
+	exposure := tlsnet.Exposure{Secured: cfg.Security.Enabled, Plaintext: cfg.Security.AllowPlaintext, Insecure: cfg.Insecure, HowToSecure: "with --secure"}
+	if err := exposure.Check(context.Background(), net.JoinHostPort(opts.Host, "0")); err != nil {
+		return fmt.Errorf("--host %q: %w", opts.Host, err)
+	}
+	return nil
 }
 
 // firstNodeDir shows whether an earlier run was secured.

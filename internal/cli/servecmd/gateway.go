@@ -62,9 +62,12 @@ the load balancer that --advertise names. On its HTTP address it forwards the re
 and the administrative routes to ready nodes.
 
 The gateway finds the nodes through etcd, or through --nodes and --http-nodes. With those
-two flags it can start while etcd is down. Once it knows the nodes it does not need etcd.`,
-		Example: `  raftsman gateway --nodes 10.0.0.1:9092,10.0.0.2:9092 --addr 0.0.0.0:9092 --advertise kafka.example.com:9092
-  raftsman gateway --etcd-endpoints http://10.0.0.1:2379 --addr 0.0.0.0:9092 --advertise auto`,
+two flags it can start while etcd is down. Once it knows the nodes it does not need etcd.
+
+Beyond loopback a gateway must have a certificate, or be told --insecure.`,
+		Example: `  raftsman gateway --nodes 10.0.0.1:9092,10.0.0.2:9092 --http-nodes 10.0.0.1:8080,10.0.0.2:8080 \
+    --gateway-secret-file ./gateway-secret --addr 0.0.0.0:9092 --advertise kafka.example.com:9092
+  raftsman gateway --insecure --etcd-endpoints http://10.0.0.1:2379 --addr 0.0.0.0:9092 --advertise auto`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return g.run(cmd) },
 	}
@@ -127,6 +130,9 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	if g.http.MaxRequestBytes < 1<<10 || g.http.MaxRequests < 1 {
 		return exitcode.Invalid(errors.New("--http-max-request-bytes must be at least 1024, and --http-max-requests at least 1"))
+	}
+	if err := g.checkExposure(cmd.Context()); err != nil {
+		return exitcode.Invalid(err)
 	}
 	var keyring *tlsnet.Keyring
 	enrolls := g.etcd.cfg.Security.GatewaySecretFile != ""
@@ -197,9 +203,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		Keyring: keyring, Access: access.HTTP{Anonymous: plaintext}, PublicMetrics: g.etcd.cfg.Security.PublicMetrics,
 	}
 	runs := []func(context.Context) error{kg.Run, web.Run}
-	if keyring == nil {
-		tlsnet.WarnIfExposed(log, ln, httpLn)
-	} else {
+	if keyring != nil {
 		serving.Admit = web.Admit
 		registry.MustRegister(keyring.Metric())
 		runs = append(runs, func(ctx context.Context) error { keyring.Run(ctx); return nil })

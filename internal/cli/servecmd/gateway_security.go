@@ -21,6 +21,22 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
+// checkExposure refuses a port that would serve strangers.
+func (g *gatewayFlags) checkExposure(ctx context.Context) error {
+	c := &g.etcd.cfg
+	exposure := tlsnet.Exposure{
+		Secured: c.Security.Cert != "" || c.Security.GatewaySecretFile != "", Plaintext: c.Security.AllowPlaintext, Insecure: c.Insecure,
+		HowToSecure: "in the cluster and give the gateway --gateway-secret-file or --tls-cert",
+	}
+	if err := exposure.Check(ctx, g.addr); err != nil {
+		return fmt.Errorf("--addr %q: %w", g.addr, err)
+	}
+	if err := exposure.Check(ctx, c.HTTPAddr); err != nil {
+		return fmt.Errorf("--http-addr %q: %w", c.HTTPAddr, err)
+	}
+	return nil
+}
+
 // enroll waits for a certificate from the nodes, and puts its files in the place of --tls-cert.
 // It renews them until stop removes them.
 func (g *gatewayFlags) enroll(ctx context.Context, log *slog.Logger, advertised string, probes net.Listener) (stop func(), err error) {

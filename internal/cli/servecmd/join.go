@@ -147,34 +147,40 @@ func (n *nodeFlags) findsCluster() bool {
 }
 
 // serveFound finds or makes the cluster, and serves in it.
-func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err error) {
+func (n *nodeFlags) serveFound(ctx context.Context) (err error) {
 	if err := n.cfg.Validate(); err != nil {
 		return err
 	}
-	cfg, j := n.fitted(), &n.join
-	if cfg.Secret, err = j.secret(); err != nil {
+	cfg, way := n.entry()
+	if cfg.Secret, err = n.join.secret(); err != nil {
 		return err
 	}
-	token, err := n.security.joinToken(ctx, cfg.DataDir, cfg.Logger)
-	if err != nil {
+	if way.Token, err = n.security.joinToken(ctx, cfg.DataDir, cfg.Logger); err != nil {
 		return err
-	}
-	cfg.Listeners = slices.Clone(cfg.Listeners)
-	for flag, addr := range map[string]*string{"kafka-addr": &cfg.Listeners[0].Addr, "http-addr": &cfg.HTTPAddr, "peer-addr": &cfg.PeerAddr} {
-		if from[flag] == "default" {
-			*addr = ""
-		}
 	}
 	found := superviseSearch(ctx, cfg.Logger)
 	defer found()
-	return node.Serve(ctx, cfg, node.Join{
-		Seeds: strings.Join(j.seeds, ","),
-		Token: token, Via: j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
-		Timeout: j.timeout, EtcdClientPort: j.clientPort, EtcdPeerPort: j.peerPort, EtcdAsFallback: !n.toldEtcd(from), TestDelay: j.testDelay,
-	}, func(built *node.Node, ctx context.Context) error {
+	return node.Serve(ctx, cfg, way, func(built *node.Node, ctx context.Context) error {
 		found()
 		return n.run(built, ctx)
 	})
+}
+
+// entry returns the settings for node.Serve, without the secrets. It leaves the addresses that nobody has set to the node.
+func (n *nodeFlags) entry() (node.Config, node.Join) {
+	cfg := n.fitted()
+	cfg.Listeners = slices.Clone(cfg.Listeners)
+	for flag, addr := range map[string]*string{"kafka-addr": &cfg.Listeners[0].Addr, "http-addr": &cfg.HTTPAddr, "peer-addr": &cfg.PeerAddr} {
+		if n.from[flag] == "default" {
+			*addr = ""
+		}
+	}
+	j := &n.join
+	return cfg, node.Join{
+		Seeds: strings.Join(j.seeds, ","),
+		Via:   j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
+		Timeout: j.timeout, EtcdClientPort: j.clientPort, EtcdPeerPort: j.peerPort, EtcdAsFallback: !n.toldEtcd(n.from), TestDelay: j.testDelay,
+	}
 }
 
 // toldEtcd says whether somebody has said where etcd is, to raftsman.

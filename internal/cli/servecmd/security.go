@@ -40,14 +40,13 @@ func bindCertificates(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.PublicCert, "tls-public-cert", "", "PEM file with a certificate for clients that connect by one of its names, such as a public CA's")
 	f.StringVar(&s.PublicKey, "tls-public-key", "", "PEM file with the key of --tls-public-cert")
 	f.StringVar(&s.ClientCA, "tls-client-ca", "", "PEM file with further CAs, which sign only clients")
-	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "also serve connections without TLS or a login, as User:ANONYMOUS, while a running cluster is being secured")
+	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "also serve connections without TLS or a login, as User:ANONYMOUS, while a running cluster is being secured; beyond loopback it needs --insecure")
 	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on")
 }
 
-// bindInsecure binds the settings with which nodes and gateways accept what they would refuse.
+// bindInsecure binds the setting that lets a node or a gateway serve strangers.
 func bindInsecure(f *pflag.FlagSet, c *node.Config) {
 	f.BoolVar(&c.Insecure, "insecure", false, "listen beyond loopback without security, so that anybody who connects can read and delete everything; it never turns security off")
-	f.BoolVar(&c.InsecureEtcd, "insecure-etcd", false, "with security on, accept an external etcd on the network that serves anybody, although a write to it can grant any right")
 }
 
 // bindAccess binds the settings of logins and ACLs.

@@ -139,6 +139,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	n.join.bind(f)
 	n.security.bind(f, &c.Security)
 	bindInsecure(f, c)
+	f.BoolVar(&c.InsecureEtcd, "insecure-etcd", false, "with security on, accept an external etcd on the network that serves anybody, although a write to it can grant any right")
 	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "raft's own timeout before a follower campaigns; failed nodes are detected much earlier")
 	f.DurationVar(&c.ElectionTimeout, "election-timeout", 0, "how long a candidate waits for votes; 0: as heartbeat-timeout")
 	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader keeps leading while it can't reach a majority of its replicas")
@@ -251,18 +252,22 @@ func NewServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Runs a node until SIGTERM or SIGINT, and then transfers its leaderships. It needs --data-dir,
-and one of --seeds, --etcd-endpoints, --join or --discover unless etcd runs on this host. All
-ports listen on loopback by default.
+and one of --seeds, --etcd-endpoints, --join or --discover unless etcd runs on this host.
+
+Ports listen on loopback, unless their flags, --seeds, --join, --discover or --bootstrap put
+them on a network. There a node must be secured, or be told --insecure.
 
 Each flag can also be set as RAFTSMAN_<FLAG> in the environment or in the --config file.
 Sizes and durations take units, such as 512MiB or 7d; a size without one is in bytes.`,
-		Example: `  raftsman serve --node-id 1 --data-dir /var/lib/raftsman \
+		Example: `  raftsman security create-secret ./join-secret   # once; copy it to every machine
+  raftsman serve --data-dir /var/lib/raftsman --seeds vm1:8080,vm2:8080,vm3:8080 \
+    --join-secret-file ./join-secret   # on every machine, at every start
+  raftsman serve --data-dir /var/lib/raftsman --bootstrap --secure   # a first node; it prints how to add others
+  raftsman serve --insecure --data-dir /var/lib/raftsman --discover --bootstrap   # a lab that is open to its network
+  raftsman serve --insecure --data-dir /var/lib/raftsman --join 10.0.0.2:8080     # one more node for it
+  raftsman serve --insecure --node-id 1 --data-dir /var/lib/raftsman \
     --etcd-endpoints http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 \
-    --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080
-  raftsman serve --data-dir /var/lib/raftsman --seeds vm1:8080,vm2:8080,vm3:8080   # on every machine, at every start
-  raftsman serve --data-dir /var/lib/raftsman --discover --bootstrap   # the same on three machines: a cluster, etcd included
-  raftsman serve --data-dir /var/lib/raftsman --join 10.0.0.2:8080     # one more node
-  raftsman serve --data-dir /var/lib/raftsman --bootstrap --secure  # a secured cluster; it prints how to add nodes`,
+    --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := flags.load(cmd)
@@ -283,7 +288,7 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 			relaxTimers()
 			limitHeap(flags.cfg.MemoryLimit)
 			if flags.findsCluster() {
-				return cmdutil.Explain(flags.serveFound(cmd.Context(), from), from)
+				return cmdutil.Explain(flags.serveFound(cmd.Context()), from)
 			}
 			return cmdutil.Explain(flags.serve(cmd.Context()), from)
 		},

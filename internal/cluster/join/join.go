@@ -36,6 +36,8 @@ type Options struct {
 	Secure func(ctx context.Context, host, via string) (*etcdmember.TLS, error)
 	// Unsecure discards the CA of a cluster that this node began to create, and gave up.
 	Unsecure func() error
+	// MayCreate can refuse to create a cluster at the address host. Discover asks the network instead.
+	MayCreate func(ctx context.Context, host string) error
 	// Host is the address that the operator has given the node, or empty. Discover ignores it.
 	Host string
 	// Name is the host name that the node advertises to its peers, or empty.
@@ -141,6 +143,9 @@ func (s *Session) enter(ctx context.Context) error {
 		return s.fetch(ctx, o.Via, "")
 	case o.Discover:
 		return s.look(ctx)
+	}
+	if err := o.MayCreate(ctx, s.listenOn); err != nil {
+		return err
 	}
 	if err := (maker{s}).Make(ctx); err != nil {
 		return err

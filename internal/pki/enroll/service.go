@@ -47,6 +47,8 @@ type ServiceOptions struct {
 	// OnBootstrap is called once, when this node has secured the cluster. The token is empty
 	// without the built-in CA. It may be nil.
 	OnBootstrap func(JoinToken)
+	// CheckEtcd can refuse a node's first secured start. It is called when etcd has answered, and may be nil.
+	CheckEtcd func(context.Context) error
 }
 
 // Service keeps a node's certificate current, and answers for the CA. It is safe for concurrent use.
@@ -107,6 +109,11 @@ func (s *Service) establish(ctx context.Context) error {
 	}
 	if err := v.CheckSecurityLevel(); err != nil {
 		return fmt.Errorf("%w; until then start this node without --secure", err)
+	}
+	if s.CheckEtcd != nil {
+		if err := s.CheckEtcd(ctx); err != nil {
+			return err
+		}
 	}
 	if others := s.unsecured(v); len(others) > 0 && !s.Plaintext {
 		return fmt.Errorf("nodes %v run without security, and could not reach this one: add --allow-plaintext until every node is secured", others)

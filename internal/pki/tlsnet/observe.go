@@ -1,8 +1,6 @@
 package tlsnet
 
 import (
-	"log/slog"
-	"net"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,18 +23,4 @@ func (k *Keyring) Metric() prometheus.Collector {
 			out <- prometheus.MustNewConstMetric(lifetime, prometheus.GaugeValue, e.lifetime().Seconds(), file)
 		}
 	})
-}
-
-// WarnIfExposed is for a process without security. It logs the listeners that other machines can reach.
-func WarnIfExposed(log *slog.Logger, listeners ...net.Listener) {
-	var exposed []string
-	for _, ln := range listeners {
-		if addr, ok := ln.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
-			exposed = append(exposed, addr.String())
-		}
-	}
-	if len(exposed) > 0 {
-		log.Warn("security is off: anyone who reaches these ports can read, write and delete everything",
-			"do", "see docs/operations/security.md", "addrs", exposed)
-	}
 }

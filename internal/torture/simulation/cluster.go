@@ -134,6 +134,7 @@ func (m *member) start() error {
 		NodeID: m.ID(), DataDir: dataDir, WALDir: m.walDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
+		Insecure: true, InsecureEtcd: true, // the addresses are simulated
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: minFreeDisk,
 		MemoryLimit:  8 << 30, // the default depends on the machine
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
