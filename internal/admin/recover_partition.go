@@ -107,6 +107,8 @@ type RecoverRequest struct {
 	IgnoreTieredStorage bool `json:"ignore_tiered_storage,omitempty"`
 	// PreferTieredStorage takes uploads over even if they may be a clone's, or begin after the survivor's records.
 	PreferTieredStorage bool `json:"prefer_tiered_storage,omitempty"`
+	// AcceptLoss takes over what it can. Otherwise the request is refused if uploaded records may be left behind.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // survivor describes the own replica of a partition.

@@ -112,21 +112,41 @@ func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *Survivor
 	return plan, err
 }
 
-// adoptionsFor plans what a decision takes over. It fails if that is less than the operator was shown.
+// MayLeaveBehind returns an error that names a partition whose uploaded records a recovery may not take over.
+// Missing offsets count too: the survivor's raft log can have them, which cancels a takeover.
+func MayLeaveBehind(all []UploadedRecords, prefer bool) error {
+	for _, u := range all {
+		cause := u.Problem
+		if cause == "" && len(u.Missing) > 0 && !prefer {
+			cause = "the store lacks earlier offsets"
+		}
+		if cause != "" {
+			return fmt.Errorf("records of %s/%d may be left behind in tiered storage (%s)", u.Topic, u.Partition, cause)
+		}
+	}
+	return nil
+}
+
+// adoptionsFor plans what a decision takes over. It fails if that is less than the operator was shown,
+// or if it is not everything and the loss is not accepted.
 func (o *Service) adoptionsFor(ctx context.Context, s *SurvivorState, req RecoverRequest) ([]partition.Adoption, error) {
 	if req.IgnoreTieredStorage {
 		return nil, nil
 	}
+	timeout := httpapi.RecoverySearchTimeout
 	if req.TakeOver == 0 {
-		return o.planAdoptions(ctx, s, req.PreferTieredStorage, storeTimeout), nil
+		timeout = storeTimeout
 	}
-	plans := o.planAdoptions(ctx, s, req.PreferTieredStorage, httpapi.RecoverySearchTimeout)
-	if len(plans) >= req.TakeOver {
-		return plans, nil
+	plans := o.planAdoptions(ctx, s, req.PreferTieredStorage, timeout)
+	if len(plans) < req.TakeOver {
+		cause := "the store or the survivor has changed"
+		for _, u := range s.Uploaded {
+			cause = cmp.Or(u.Problem, cause)
+		}
+		return nil, httpapi.Refuse(httpapi.Unavailable, fmt.Errorf("the records in tiered storage cannot be taken over as shown (%s); nothing was changed: run the command again", cause))
 	}
-	cause := "the store or the survivor has changed"
-	for _, u := range s.Uploaded {
-		cause = cmp.Or(u.Problem, cause)
+	if err := MayLeaveBehind(s.Uploaded, req.PreferTieredStorage); err != nil && !req.AcceptLoss {
+		return nil, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("%w, so nothing was changed; accept_loss goes ahead without them", err))
 	}
-	return nil, httpapi.Refuse(httpapi.Unavailable, fmt.Errorf("the records in tiered storage cannot be taken over as shown (%s); nothing was changed: run the command again", cause))
+	return plans, nil
 }

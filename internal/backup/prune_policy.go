@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
@@ -52,7 +51,7 @@ func (o PruneOptions) decide(backups []Manifest) []Decision {
 	needsBase := make(map[string]bool)     // by cluster
 	lacking := make(map[string]*fallbacks) // by series
 	for i, m := range slices.Backward(backups) {
-		series := fmt.Sprintf("%q %q %t %t", m.ClusterID, slices.Sorted(slices.Values(m.Selection)), m.NoGroups, m.Security != nil)
+		series := m.series()
 		if m.Complete() && seen[series] == 0 {
 			lacking[series] = newFallbacks(&m)
 		}

@@ -35,9 +35,9 @@ func TestApplyAndExport(t *testing.T) {
 	expectLine(t, 0, "topics: [{name: orders, partitions: 3, config: {}}]", "apply -f -", "retention.ms goes from forever to 10d", "partitions: 2 -> 3")
 	expectLine(t, 0, "", "topic config get orders", "retention.ms 864000000 = 10d cluster", "cleanup.policy delete default")
 	expectLine(t, 0, empty, "apply -f -", "keeps ACLs that are not in the file (4)", "made 1 change")
-	expectLine(t, 0, empty, "apply -f - --prune", "delete user billing")
+	expectLine(t, 0, empty, "apply -f - --prune --yes", "delete user billing")
 	expectLine(t, 0, "", "topic delete 007 orders --dry-run", "would delete orders with 3 partitions")
-	expectLine(t, 0, "", "topic delete 007 orders", "deleted 007 deleted orders")
+	expectLine(t, 0, "", "topic delete --yes 007 orders", "deleted 007 deleted orders")
 	exports(empty)
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -54,14 +55,36 @@ func TestBackupNamesGaps(t *testing.T) {
 		return dir
 	}
 	expect.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: "quiet"}).FirstErr())
-	overtake("emptied", "compact,delete", "", exitcode.Failed)
-	overtake("strict", "delete", "quiet --require-whole", exitcode.Failed)
-	dir := overtake("busy", "delete", "quiet", 0)
-	for _, line := range []string{"list " + dir, "verify " + dir, "restore " + dir + " busy --rename busy=copy"} {
+	overtake("emptied", "compact,delete", "--accept-loss", exitcode.Failed)
+	overtake("accepted", "delete", "quiet --accept-loss", 0)
+	dir := overtake("busy", "delete", "quiet", exitcode.Failed)
+	backups, err := os.ReadDir(filepath.Join(dir, "backups"))
+	expect.NoError(t, err)
+	restore, byID := "restore "+dir+" busy --rename busy=copy", " --id "+backups[0].Name()
+	run(restore, exitcode.Refused, "it lacks records of busy", byID)
+	for _, line := range []string{"list " + dir, "verify " + dir + " --accept-loss", restore + byID} {
 		run(line, 0, "busy/0 offsets ", " to 4")
 		run(line+" -o json", 0, `"whole": false`, `"next_offset": 5`)
 	}
 	run("list "+dir+" -o json", 0, `"state": "complete"`)
-	run("verify "+dir+" --require-whole", exitcode.Refused, "busy/0 offsets ")
+	run("verify "+dir, exitcode.Refused, "busy/0 offsets ", "--accept-loss")
 	run("prune "+dir+" --keep-last 1", 0, "lacks records")
+}
+
+func TestNewestBackupDoesNotStandForTheOthers(t *testing.T) {
+	clitest.ClearEnv(t)
+	c := testcluster.Start(t, 1, nil)
+	t.Setenv("RAFTSMAN_BROKERS", c.Brokers()[0])
+	dir := t.TempDir()
+	expectLine(t, 0, "a\n", "produce payments")
+	full := strings.Fields(strings.Split(expectLine(t, 0, "", "backup create "+dir), "\n")[1])[0]
+	objects, _ := filepath.Glob(filepath.Join(dir, "data", "*", "*", "*"))
+	expectLine(t, 0, "a\n", "produce orders")
+	expectLine(t, 0, "", "backup create "+dir+" orders")
+
+	expectLine(t, exitcode.Refused, "", "backup restore "+dir, "--id "+full+" also has payments")
+	expectLine(t, 0, "", "backup restore "+dir+" orders --rename orders=copy")
+	expectLine(t, 0, "", "backup verify "+dir, full)
+	expect.NoError(t, os.Remove(objects[0]))
+	expectLine(t, exitcode.Refused, "", "backup verify "+dir, full+" damaged")
 }

@@ -109,12 +109,14 @@ func TestBackupWithoutCluster(t *testing.T) {
 		{"create DIR --concurrency 0", exitcode.Usage, "--concurrency"},
 		{"prune DIR", exitcode.Usage, "--keep-last"},
 		{"prune DIR --keep-last -1 --keep-within 1h", exitcode.Usage, "negative"},
+		{"prune DIR --keep-within 1h", exitcode.Usage, "also give --keep-last"},
 		{"list", exitcode.Usage, "PLACE"},
 		{"list s3://b --s3-endpoint nowhere", exitcode.Usage, "http://"},
 		{"verify DIR --id 20261122T021501.000Z", exitcode.Failed, "raftsman backup list"},
 		{"restore DIR --config x", exitcode.Usage, "NAME=VALUE"},
 		{"restore DIR/empty", exitcode.Failed, "no complete backup"},
-		{"restore DIR --brokers 127.0.0.1:1", exitcode.Failed, "can't reach the cluster"},
+		{"restore DIR", exitcode.Refused, "lacks records of orders"},
+		{"restore DIR --id 20261122T021500.000Z --brokers 127.0.0.1:1", exitcode.Failed, "can't reach the cluster"},
 	} {
 		_, err := execute(t, append([]string{"backup"}, strings.Fields(strings.ReplaceAll(c.args, "DIR", dir))...)...)
 		if exitcode.Of(err) != c.code || err == nil || !strings.Contains(err.Error(), c.says) {

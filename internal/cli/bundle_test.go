@@ -41,7 +41,7 @@ func checkBundle(t *testing.T, places map[string]string) {
 			t.Errorf("%s has the password", name)
 		}
 	}
-	out, errs, code = try.typed(t, places, "--file "+file+" --http {dead}")
+	out, errs, code = try.typed(t, places, "--file "+file+" --yes --http {dead}")
 	if code != exitcode.Failed || !strings.Contains(errs, "no node responded") || !strings.Contains(out, "cluster/nodes.json") {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}

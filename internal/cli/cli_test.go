@@ -70,7 +70,7 @@ var commandCases = []commandCase{
 	{path: "node may-stop", json: "3 --timeout 1m -o json", fails: "7"},
 	{path: "node drain", json: "3 -o json", fails: "three"},
 	{path: "node undrain", json: "3 -o json", fails: "0"},
-	{path: "node decommission", json: "3 --force --no-wait --id gone -o json", fails: "3 --no-wait --id gone"},
+	{path: "node decommission", json: "3 --force --no-wait --id gone --yes -o json", fails: "3 --no-wait --yes --id gone"},
 	{path: "ops cancel", json: "gone -o json", fails: "nothing"},
 	{path: "ops wait", json: "gone -o json", code: exitcode.Cancelled, fails: "nothing"},
 	{path: "ops list", json: "-o json", fails: "--http {dead},{dead}"},
@@ -99,8 +99,8 @@ var commandCases = []commandCase{
 	{path: "group config get", json: "billing -o json", fails: "billing colour"},
 	{path: "group config unset", json: "billing consumer.session.timeout.ms -o json", fails: "billing"},
 	{path: "group redrive", why: "it needs dead letters, as in TestRedrive", fails: "billing"},
-	{path: "group delete-offsets", json: "billing orders -o json", fails: "biling orders"},
-	{path: "group delete", json: "billing --if-exists -o json", fails: "billing"},
+	{path: "group delete-offsets", json: "billing orders --yes -o json", fails: "biling orders --yes"},
+	{path: "group delete", json: "billing --if-exists --yes -o json", fails: "billing"},
 
 	{path: "bench produce", json: "--records 200 -o json", fails: "--acks 0"},
 	{path: "bench consume", json: "--fill 200 -o json", fails: "ordres"},
@@ -114,7 +114,7 @@ var commandCases = []commandCase{
 	{path: "backup create", json: "{out}/backup orders --quiet -o json", fails: "{out}/backup2 --brokers {dead} --quiet"},
 	{path: "backup list", json: "{out}/backup -o json", fails: "{out}/backup orders"},
 	{path: "backup verify", json: "{out}/backup --quiet -o json", fails: "{out}/nowhere"},
-	{path: "backup prune", json: "{out}/backup --keep-last 1 --keep-within 30d -o json", fails: "{out}/nowhere --keep-last 1"},
+	{path: "backup prune", json: "{out}/backup --keep-last 1 --keep-within 30d --yes -o json", fails: "{out}/nowhere --keep-last 1"},
 	{path: "backup restore", json: "{out}/backup --rename orders=restored --quiet -o json", fails: "{out}/nowhere --quiet"},
 	{path: "torture check", json: "testdata/torture-history.jsonl -o json", fails: "{out}/none.jsonl"},
 	{path: "manpages", why: "it writes files", fails: "{out}/man {out}/more"},
@@ -130,10 +130,10 @@ var commandCases = []commandCase{
 	{path: "profile use", json: "test -o json", fails: "tset"},
 	{path: "profile list", json: "-o json", fails: "test"},
 	{path: "profile describe", json: "test -o json", fails: "other"},
-	{path: "profile delete", json: "test -o json", fails: "test"},
+	{path: "profile delete", json: "test --yes -o json", fails: "test"},
 
-	{path: "topic trim", json: "orders --before end -o json", fails: "orders --before end --partition 99"},
-	{path: "topic delete", json: "orders -o json", fails: "orders"},
+	{path: "topic trim", json: "orders --before end --yes -o json", fails: "orders --before end --partition 99"},
+	{path: "topic delete", json: "orders --yes -o json", fails: "orders"},
 	{path: "cluster check", json: "-o json", fails: "--timeout -1s"},
 }
 

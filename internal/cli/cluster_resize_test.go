@@ -41,24 +41,24 @@ func TestClusterResize(t *testing.T) {
 		out, _, _ := typed(t.Context(), "cluster resize 2 --dry-run")
 		return strings.Contains(out, "3,4") && strings.Contains(out, "replica")
 	})
-	expectCommand(t, "cluster resize 1", exitcode.Refused, "replication factor of orders exceeds the 1 node")
-	expectCommand(t, "cluster resize 9", 0, "readmit - decommission -")
+	expectCommand(t, "cluster resize --yes 1", exitcode.Refused, "replication factor of orders exceeds the 1 node")
+	expectCommand(t, "cluster resize --yes 9", 0, "readmit - decommission -")
 	expectCommand(t, "ops list -o json", 0, "[]")
 
-	expectCommand(t, "cluster resize 2 --timeout 3m", 0, "decommission 3,4")
+	expectCommand(t, "cluster resize --yes 2 --timeout 3m", 0, "decommission 3,4")
 	for _, p := range partitions() {
 		if slices.Max(p.Replicas) > 2 {
 			t.Errorf("%s is on nodes %v", p.TP(), p.Replicas)
 		}
 	}
-	expectCommand(t, "cluster resize 2 --timeout 3m", 0, "readmit - decommission -")
+	expectCommand(t, "cluster resize --yes 2 --timeout 3m", 0, "readmit - decommission -")
 	testwait.True(t, "health to name the decommissioned node", func() bool {
 		out, _, _ := typed(t.Context(), "cluster health -o json")
 		return strings.Contains(out, "node 4 is decommissioned")
 	})
 
 	c.Stop(4)
-	expectCommand(t, "cluster resize 5 --timeout 3m", 0, "readmit 3,4")
+	expectCommand(t, "cluster resize --yes 5 --timeout 3m", 0, "readmit 3,4")
 	c.Restart(4)
 	expectCommand(t, "cluster check --nodes "+c.Member(3).Node.HTTPAddr()+","+c.Member(4).Node.HTTPAddr(), 0, "nodes 1,2,3,4")
 	testwait.True(t, "the check's topic to be gone", func() bool { return len(partitions()) == 4 })

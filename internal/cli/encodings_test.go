@@ -90,10 +90,10 @@ func TestEveryFileIsReadInEveryForm(t *testing.T) {
 	f("{\"type\":\"record\",\"name\":\"A\",\n\"doc\":\"é\",\"fields\":[]}\n", "schema register a {file} {node}")
 	f("syntax = \"proto3\";\nmessage M {} // é\n", "schema check m - {node}")
 	f("brokers: "+n.KafkaAddr()+"\n# é\n", "topic list --profile-file {file}")
-	f("brokers: b:1\nuser: é\npassword: x\n", "profile create p --from-file {file}", "profile list", "profile delete p")
-	f("bootstrap.servers=b:1\n# é\n", "profile import p {file}", "profile list", "profile delete p")
-	f("passwordé\n", "profile create p --from-file {dir}/profile", "profile delete p")
-	f("passwordé\n", "profile create p --brokers b:1 --user a --password-stdin", "profile delete p")
+	f("brokers: b:1\nuser: é\npassword: x\n", "profile create p --from-file {file}", "profile list", "profile delete --yes p")
+	f("bootstrap.servers=b:1\n# é\n", "profile import p {file}", "profile list", "profile delete --yes p")
+	f("passwordé\n", "profile create p --from-file {dir}/profile", "profile delete --yes p")
+	f("passwordé\n", "profile create p --brokers b:1 --user a --password-stdin", "profile delete --yes p")
 	f(backupKey, "backup list {dir}/backups --key-file {file}")
 
 	const check = "config check --data-dir {dir}/data "

@@ -75,7 +75,7 @@ func checkOneAddress(t *testing.T, kafka, web string) {
 	expectLine(t, exitcode.Failed, "", "topic ls", "can't reach")
 	expectLine(t, 0, "", "topic ls --profile local")
 	expectLine(t, exitcode.Usage, "", "topic ls --profile locl", `did you mean "local"`)
-	expectLine(t, 0, "", "profile rm local")
+	expectLine(t, 0, "", "profile rm local --yes")
 }
 
 func checkSavedFiles(t *testing.T) {
@@ -131,18 +131,18 @@ func checkTopicConveniences(t *testing.T) {
 	expectLine(t, 0, "", "group reset billing --to start --topic orders:0 --execute")
 	expectLine(t, 0, "", "group ls -o json", `"lag": 3`)
 	expectLine(t, 0, "", "group reset biling --to start --topic orders --execute", `did you mean "billing"`)
-	expectLine(t, 0, "", "topic trim orders -p 1 --before 2")
+	expectLine(t, 0, "", "topic trim --yes orders -p 1 --before 2")
 	if got := expectLine(t, 0, "", "consume orders --offset @-7d"); got != "c\n" {
 		t.Errorf("after the trim: %q", got)
 	}
 	expectLine(t, exitcode.Refused, "", "topic rm orders-1 ordes-2", "does not exist")
-	expectLine(t, 0, "", "topic rm --regex orders-[0-9]", "deleted orders-1", "deleted orders-2")
+	expectLine(t, 0, "", "topic rm --yes --regex orders-[0-9]", "deleted orders-1", "deleted orders-2")
 	expectLine(t, exitcode.Refused, "", "node drain 7")
 	expectLine(t, 0, "", "cluster health -o json", "operation-refused")
 
 	const hostile = "a\x1b[2J\u202e$(x)"
 	out := expectLine(t, 0, "", "group reset "+hostile+" --to start --topic orders --execute")
-	for _, line := range []string{"group ls", "group ls -o json", "group ls -o yaml", "group describe " + hostile, "__complete group describe b", "group rm " + hostile} {
+	for _, line := range []string{"group ls", "group ls -o json", "group ls -o yaml", "group describe " + hostile, "__complete group describe b", "group rm --yes " + hostile} {
 		out += expectLine(t, 0, "", line)
 	}
 	if strings.ContainsAny(out, "\x1b\u202e") {

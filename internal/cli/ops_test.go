@@ -118,7 +118,7 @@ func TestExitCodesOfOperations(t *testing.T) {
 		{"done", "node undrain 2", []cluster.Op{clitest.DecommissionStep(cluster.OpDone, 0, "")}, nil, 0, 0, ""},
 		{"refused", "node drain 2", []cluster.Op{clitest.DecommissionStep(cluster.OpRefused, 0, "orders/3 would have no leader")}, nil, 0, 3, "orders/3 would have no leader"},
 		{"failed", "partition move orders/3 --to 1,2", []cluster.Op{clitest.DecommissionStep(cluster.OpFailed, 0, "node 7 is gone")}, nil, 0, 3, "node 7 is gone"},
-		{"cancelled", "node decommission 2", []cluster.Op{clitest.DecommissionStep(cluster.OpCancelled, 0, "")}, nil, 0, 4, "was cancelled"},
+		{"cancelled", "node decommission --yes 2", []cluster.Op{clitest.DecommissionStep(cluster.OpCancelled, 0, "")}, nil, 0, 4, "was cancelled"},
 		{"goes on", "node drain 2 --timeout 50ms", []cluster.Op{clitest.DecommissionStep(cluster.OpRunning, 1, "")}, nil, 0, 5, "raftsman ops cancel drain-2-"},
 		{"not to be waited for", "node drain 2 --no-wait", nil, nil, 0, 0, ""},
 		{"etcd away", "node drain 2", nil, &httpapi.Error{Text: "unavailable", Remedy: "retry"}, 503, 1, "unavailable; retry"},

@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -85,19 +90,41 @@ func TestRecoverReportsTieredStorage(t *testing.T) {
 	f("taken/0", 2, "takes over offsets 0 to 3 from tiered storage")
 	f("taken/0"+decide, 0, "takes over offsets 0 to 3", "high watermark is 4")
 	f("ignored/0 --ignore-tiered-storage"+decide, 0, "high watermark is 0")
-	const require, prefer = " --require-tiered-storage", " --prefer-tiered-storage"
-	f("trimmed/0"+require+decide, 1, "offsets 0 to 1", prefer)
-	f("trimmed/0"+decide, 0, "not taken over", "high watermark is 1")
-	f("preferred/0"+require+prefer+decide, 0, "takes over offsets 2 to 4", "high watermark is 5")
+	const accept, prefer = " --accept-loss", " --prefer-tiered-storage"
+	f("trimmed/0"+decide, 3, "offsets 0 to 1", prefer)
+	f("trimmed/0"+accept+decide, 0, "not taken over", "high watermark is 1")
+	f("preferred/0"+prefer+decide, 0, "takes over offsets 2 to 4", "high watermark is 5")
 
 	expect.NoError(t, store.Put(ctx, clusterID+"/signs/999-0000000000000000-0000000000000000", nil))
 	testwait.True(t, "the clone's sign to be seen", func() bool {
 		out, _, _ := typed(ctx, "partition recover cloned/0 --http "+c.Member(3).Node.HTTPAddr())
 		return strings.Contains(out, "may be a clone's")
 	})
-	f("cloned/0"+require+decide, 1, prefer)
+	f("cloned/0"+decide, 3, prefer)
 	f("cloned/0"+prefer+decide, 0, "high watermark is 4")
 	store.Set(faulty.Faults{Hang: true})
 	f("unknown/0", 2, "the store cannot be queried")
-	f("unknown/0"+decide, 0, "the store cannot be queried", "high watermark is 0")
+	f("unknown/0"+decide, 3, "the store cannot be queried")
+	expectRouteNeedsTheStore(t, c.Member(3).Node.HTTPAddr(), "unknown")
+	f("unknown/0"+accept+decide, 0, "the store cannot be queried", "high watermark is 0")
+}
+
+// expectRouteNeedsTheStore sends the decision without the command, which would refuse it by itself.
+func expectRouteNeedsTheStore(t *testing.T, addr, topic string) {
+	t.Helper()
+	route := "http://" + addr + "/partition/recover"
+	state, err := http.Get(route + "?partition=0&topic=" + topic)
+	expect.NoError(t, err)
+	defer state.Body.Close()
+	var s admin.SurvivorState
+	expect.NoError(t, json.NewDecoder(state.Body).Decode(&s))
+	decision, err := json.Marshal(admin.RecoverRequest{Topic: topic, Replica: s.Replica, Revision: s.Revision, Destroyed: []int32{1, 2}, DataMayBeLost: true})
+	expect.NoError(t, err)
+	resp, err := http.Post(route, "application/json", bytes.NewReader(decision))
+	expect.NoError(t, err)
+	defer resp.Body.Close()
+	said, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusConflict || !bytes.Contains(said, []byte("accept_loss")) {
+		t.Errorf("a recovery without the store: %s %s", resp.Status, said)
+	}
 }

@@ -28,7 +28,7 @@ var schemaCases = []commandCase{
 	{path: "schema diff", json: "orders-value -o json", fails: "orders-value --to 1"},
 	{path: "schema config", json: "orders-value --compatibility full -o json", fails: "--compatibility sideways"},
 	{path: "schema import", json: "{registry} -o json", fails: "localhost"},
-	{path: "schema delete", json: "orders-value -o json", fails: "orders-value --version 0"},
+	{path: "schema delete", json: "orders-value --yes -o json", fails: "orders-value --version 0"},
 }
 
 func startOne(t *testing.T) *node.Node {
@@ -55,7 +55,7 @@ func TestSchemaCommands(t *testing.T) {
 	expectLine(t, 0, "", "schema register shop/address.proto "+file)
 	expectLine(t, 0, `syntax = "proto3"; import "a.proto"; message M { Address to = 1; }`, "schema register parcels-value - --reference a.proto=shop/address.proto")
 	expectLine(t, 0, `{"to":{"city":"Bern"}}`, "produce parcels --value-schema parcels-value")
-	expectLine(t, 3, "", "schema delete shop/address.proto --permanent", "parcels-value")
+	expectLine(t, 3, "", "schema delete --yes shop/address.proto --permanent", "parcels-value")
 
 	places := map[string]string{"{registry}": "http://" + n.HTTPAddr() + "/registry"}
 	for _, tc := range schemaCases {
@@ -78,7 +78,7 @@ func TestSchemaCommands(t *testing.T) {
 	expectLine(t, 0, `"long"`, "schema register k -")
 	expectLine(t, 3, "", "schema import "+places["{registry}"]+to, `not imported: version 1 of subject "k"`)
 
-	expectLine(t, 0, "", "schema delete orders-value --permanent", "versions 1 2")
+	expectLine(t, 0, "", "schema delete --yes orders-value --permanent", "versions 1 2")
 	expectLine(t, 0, "", "consume orders --decode", "the registry does not have it")
 	if out := expectLine(t, 0, "", "export", "orders"); strings.Contains(out, "_raftsman_schemas") {
 		t.Errorf("the export has the registry's topic:\n%s", out)
@@ -99,9 +99,9 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	expectLine(t, 0, "", "backup restore "+dir+" orders --rename orders=some"+restored, "leaves out the schema registry")
 	expectLine(t, 0, `"int"`, "schema register early -"+restored)
 	expectLine(t, 1, "", "backup restore "+dir+restored, "stop the applications")
-	expectLine(t, 3, "", "topic delete _raftsman_schemas"+restored, "deletion.protection.enable")
+	expectLine(t, 3, "", "topic delete --yes _raftsman_schemas"+restored, "deletion.protection.enable")
 	expectLine(t, 0, "", "topic config set _raftsman_schemas deletion.protection.enable=false"+restored)
-	expectLine(t, 0, "", "topic delete _raftsman_schemas"+restored)
+	expectLine(t, 0, "", "topic delete --yes _raftsman_schemas"+restored)
 	expectLine(t, 0, "", "backup restore "+dir+" --config cleanup.policy=delete"+restored)
 	expectLine(t, 0, "", "consume orders --decode"+restored, `{"id":1}`)
 	if other := expectLine(t, 0, orderSchema(strings.Replace(optionalNote, "note", "other", 1)), "schema register orders-value -"+restored, "version 2"); other == lost {

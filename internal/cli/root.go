@@ -82,8 +82,9 @@ variable or an input file is wrong; 3 the cluster refused the request, or an ope
 failed, and a retry will not help; 4 cancelled; 5 still running after --timeout.
 cluster health, cluster verify and mirror status have their own exit codes.
 
-Commands that delete ask first when you type them at a terminal, but not in a script. Tables
-are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
+Commands that destroy something ask first when you type them at a terminal. In a script they
+need --yes, and otherwise exit with 3. Tables are coloured on a terminal unless NO_COLOR is
+set. Use -o json or -o yaml in scripts.`,
 		Example: `  raftsman dev                          # a cluster to try things with
   raftsman topic create orders
   echo hello | raftsman produce orders

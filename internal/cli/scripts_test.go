@@ -80,13 +80,13 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// TestOnlyTypedCommandsAsk runs itself on a terminal, where the answer no is waiting.
+// TestOnlyTypedCommandsAsk runs itself on a terminal, where the answer no is waiting. A script does not read it.
 func TestOnlyTypedCommandsAsk(t *testing.T) {
 	const child = "TEST_COMMAND_LINE"
 	if line := os.Getenv(child); line != "" {
 		os.Exit(run(t.Context(), strings.Fields(line)))
 	}
-	for shell, want := range map[string]int{"-m": exitcode.Cancelled, "+m": 0} { // job control, as at a prompt; none, as in a script
+	for shell, want := range map[string]int{"-m": exitcode.Cancelled, "+m": exitcode.Refused} { // job control, as at a prompt; none, as in a script
 		clitest.ClearEnv(t)
 		expectLine(t, 0, "", "profile create old -b "+clitest.DeadAddr(t))
 		tty, keyboard := terminal(t, 80, 24)

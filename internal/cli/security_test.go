@@ -24,10 +24,10 @@ var securedCases = []commandCase{
 	{path: "user create", json: "alice --password-stdin -o json", input: "secret\n", fails: "alice --password-stdin"},
 	{path: "user set-password", json: "alice --password-stdin -o json", input: "other\n", fails: "bob --password-stdin"},
 	{path: "user list", json: "-o json", fails: "alice"},
-	{path: "user delete", json: "alice -o json", fails: "alice"},
+	{path: "user delete", json: "alice --yes -o json", fails: "alice --yes"},
 	{path: "acl create", json: "--allow User:alice --topic orders --operation read -o json", fails: "--allow alice --topic orders --operation read"},
 	{path: "acl list", json: "--topic orders -o json", fails: "--operation reed"},
-	{path: "acl delete", json: "--principal User:alice -o json", fails: "--principal User:alice"},
+	{path: "acl delete", json: "--principal User:alice --yes -o json", fails: "--principal User:alice"},
 	{path: "quota set", json: "--user alice --producer-byte-rate 1MiB -o json", fails: "--user alice --producer-byte-rate 0"},
 	{path: "quota list", json: "-o json", fails: "--brokers {dead}"},
 	{path: "security status", json: "-o json", fails: "--profile-file {out}/none.yaml"},
@@ -37,7 +37,7 @@ var securedCases = []commandCase{
 	{path: "security create-secret", why: "it only writes files", fails: "{out}"},
 	{path: "security ca", why: "it prints PEM", fails: "--http {dead}"},
 	{path: "security rotate-ca", json: "-o json", fails: "--timeout 1s"},
-	{path: "security retire-ca", json: "-o json", fails: "--timeout 1s"},
+	{path: "security retire-ca", json: "--yes -o json", fails: "--timeout 1s --yes"},
 	{path: "backup keygen", json: "{out}/new.key -o json", fails: "{out}/new.key"},
 	{path: "backup restore-security", json: "{out}/backup --key-file {out}/key --data-dir {out}/data -o json", fails: "{out}/backup --key-file {out}/key --data-dir {out}"},
 }
@@ -106,7 +106,7 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "acl create --allow User:alice --topic ord --prefixed --group billing --operation read,write", "allow User:alice * write topic ord prefixed")
 	expect(0, "a\n", "produce orders"+asAlice, "1 record")
 	expect(0, "", "consume orders --group billing --max 1"+asAlice, "a")
-	expect(exitcode.Refused, "", "topic delete orders"+asAlice, "It needs delete on the topic")
+	expect(exitcode.Refused, "", "topic delete --yes orders"+asAlice, "It needs delete on the topic")
 	expect(exitcode.Refused, "", "consume orders --group other"+asAlice, "with --group on the group")
 	expect(exitcode.Refused, "", "group describe other"+asAlice, `describe group "other": GROUP_AUTHORIZATION_FAILED`)
 	expect(exitcode.Refused, "", "user list"+asAlice, "It needs describe on the cluster")
@@ -177,7 +177,7 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "user create ops --client-dir {out}/ops", "only one broker")
 	expect(0, "", "security rotate-ca", "previous CA is still trusted")
 	expect(0, "", "acl create --allow User:ops --cluster --operation describe", "allow")
-	expect(exitcode.Failed, "", "security retire-ca --profile-file {out}/ops/profile.yaml", "lacks the new CA")
+	expect(exitcode.Failed, "", "security retire-ca --yes --profile-file {out}/ops/profile.yaml", "lacks the new CA")
 
 	t.Setenv("RAFTSMAN_USER", "alice")
 	t.Setenv("RAFTSMAN_PASSWORD", "p@ss \"wörd\"")

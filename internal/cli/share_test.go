@@ -66,13 +66,13 @@ func TestShareGroups(t *testing.T) {
 	responds("/raftsman.v1.GroupService/DescribeGroup", `{"group":"q"}`, `"committed":"2","end":"5","lag":"2","queue":{"inFlight":"2"`)
 	responds("/metrics", "", `raftsman_group_lag_records{group="q",topic="jobs"}2`)
 	for line, why := range map[string]string{
-		"group reset q --to start":             "stop them first",
-		"group delete q":                       "stop them first",
-		"group delete-offsets q jobs":          "stop them first",
-		"group delete-offsets q dlq.jobs":      "has no offsets",
-		"group reset plain --share --to start": "not a share group",
-		"consume jobs --share-group plain":     "not a share group",
-		"consume jobs --group q":               "use --share-group",
+		"group reset q --to start":              "stop them first",
+		"group delete --yes q":                  "stop them first",
+		"group delete-offsets --yes q jobs":     "stop them first",
+		"group delete-offsets --yes q dlq.jobs": "has no offsets",
+		"group reset plain --share --to start":  "not a share group",
+		"consume jobs --share-group plain":      "not a share group",
+		"consume jobs --group q":                "use --share-group",
 	} {
 		expectLine(t, exitcode.Refused, "", line, why)
 	}
@@ -85,7 +85,7 @@ func TestShareGroups(t *testing.T) {
 	expectWords(t, "group describe q", "jobs 0 1 5 4 0")
 	responds("/raftsman.v1.GroupService/ResetGroup", `{"group":"q","topic":"jobs","offset":4}`, `"offsets"`)
 	expectWords(t, "group describe q", "jobs 0 4 5 1 0")
-	expectLine(t, 0, "", "group delete-offsets q jobs", "1 partition")
+	expectLine(t, 0, "", "group delete-offsets --yes q jobs", "1 partition")
 	expectLine(t, exitcode.Refused, "", "group reset q --to start", "has no offsets")
 	responds("/api/dashboard/delete-group", `{"group":"q"}`, "{}")
 	expectLine(t, 0, "", "group reset q --share --to -1 --topic jobs --execute", "does not exist yet")
@@ -99,13 +99,13 @@ func checkShareBackup(t *testing.T) {
 	expectLine(t, 0, "", "backup create --quiet "+dir)
 	expectLine(t, 0, "", "group reset q --to end --execute")
 	expectLine(t, exitcode.Failed, "", restore, "--overwrite-groups")
-	expectLine(t, 0, "", "group delete q")
+	expectLine(t, 0, "", "group delete --yes q")
 	expectLine(t, 0, "", "group reset q --to 2 --topic jobs --execute")
 	expectLine(t, exitcode.Failed, "", restore, "group q is a classic group")
-	expectLine(t, 0, "", "group delete q")
+	expectLine(t, 0, "", "group delete --yes q")
 	expectLine(t, 0, "", "group config unset q errors.deadletterqueue.topic.name")
 	expectLine(t, 0, "", "group config set q share.auto.offset.reset=latest")
-	expectLine(t, 0, "", "topic delete jobs")
+	expectLine(t, 0, "", "topic delete --yes jobs")
 	expectLine(t, 0, "", restore+" --rename dlq.jobs=dlq.restored", "2 groups")
 	expectWords(t, "group describe q", "START END LAG MEMBERS jobs 0 2 5 2 0") // the accepted record stays done
 	expectWords(t, "group config get q", "dlq.restored group")

@@ -75,7 +75,7 @@ func TestCommandsShowTiers(t *testing.T) {
 	}
 	const remedy = "topic trim orders -p 0 --before 2"
 	want("cluster verify orders"+web, 3, "object-missing: orders/0, offsets 1-1", filepath.Base(objects[1]), remedy, "UNNAMED OBJECT")
-	want(remedy+gateway, 0, "")
+	want(remedy+" --yes"+gateway, 0, "")
 	want("cluster verify -o json"+web, 0, `"unnamed_objects": 1`, `.log.moved"`)
 
 	c.Stop(1)

@@ -64,7 +64,7 @@ func TestDeletionProtection(t *testing.T) {
 	}
 	deletionRefused := func(remedy string, byVersion map[int16]*kerr.Error) {
 		t.Helper()
-		bothRefuse(t, "topic delete orders", "raftsman "+remedy)
+		bothRefuse(t, "topic delete --yes orders", "raftsman "+remedy)
 		httpRefuses("/raftsman.v1.TopicService/DeleteTopic", `{"name":"orders"}`, remedy)
 		httpRefuses("/api/dashboard/delete-topic", `{"topic":"orders"}`, remedy)
 		for version, want := range byVersion {
@@ -80,7 +80,7 @@ func TestDeletionProtection(t *testing.T) {
 	expectLine(t, 0, "", "topic create orders -p 3 --config deletion.protection.enable=true")
 	expectLine(t, 0, "a\nb\nc\n", "produce orders --partition 0")
 	deletionRefused(unprotect, map[int16]*kerr.Error{2: kerr.PolicyViolation, 5: kerr.PolicyViolation})
-	bothRefuse(t, "topic trim orders --before end", "POLICY_VIOLATION", unprotect)
+	bothRefuse(t, "topic trim --yes orders --before end", "POLICY_VIOLATION", unprotect)
 	httpRefuses("/raftsman.v1.TopicService/DeleteRecords", `{"topic":"orders","before":{"0":"-1"}}`, unprotect)
 	httpRefuses("/api/dashboard/empty-topic", `{"topic":"orders"}`, unprotect)
 	expectLine(t, 0, "", unprotect)
@@ -95,22 +95,22 @@ func TestDeletionProtection(t *testing.T) {
 	expectLine(t, exitcode.Refused, "", "cluster check", "temporary topic", enable)
 	expectLine(t, exitcode.Refused, "", "bench produce", "temporary topic", "--keep")
 	expect.That(strings.Contains(expectLine(t, 0, "", "topic list"), "raftsman-")).Is(t, false)
-	expectLine(t, 0, "", "topic trim orders --before 1 --partition 0", "0 0 1")
+	expectLine(t, 0, "", "topic trim --yes orders --before 1 --partition 0", "0 0 1")
 	expectLine(t, 0, "", enable)
 
 	expectLine(t, 0, "", "cluster config set delete.topic.enable=false --node 2")
 	const enableNode = "cluster config unset delete.topic.enable --node 2"
 	httpRefuses("/raftsman.v1.TopicService/DeleteTopic", `{"name":"orders"}`, enableNode)
 	expectLine(t, 0, "", enableNode)
-	expectLine(t, 0, "", "topic delete orders", "deleted orders")
+	expectLine(t, 0, "", "topic delete --yes orders", "deleted orders")
 
 	expectLine(t, 0, "", "topic create keyed -p 1 --config cleanup.policy=compact --config deletion.protection.enable=true")
 	expectLine(t, 0, "a\n", "produce keyed --key k")
-	bothRefuse(t, "topic trim keyed --before end", "cleanup.policy must include delete")
+	bothRefuse(t, "topic trim --yes keyed --before end", "cleanup.policy must include delete")
 	expectLine(t, 0, "", "topic config set keyed cleanup.policy=delete")
 	expectLine(t, 0, "", "group reset readers --topic keyed --to end --execute")
-	bothRefuse(t, "topic trim __consumer_offsets --before end", "internal")
-	bothRefuse(t, "topic delete __consumer_offsets", "internal")
+	bothRefuse(t, "topic trim --yes __consumer_offsets --before end", "internal")
+	bothRefuse(t, "topic delete --yes __consumer_offsets", "internal")
 }
 
 func TestPreviewsWarnOfMissingPermissions(t *testing.T) {
@@ -135,8 +135,8 @@ acls:
 	expectLine(t, 0, "a\n", "produce seen")
 	t.Setenv("RAFTSMAN_USER", "app")
 	t.Setenv("RAFTSMAN_PASSWORD", "secret")
-	denied("topic delete seen", "TOPIC_AUTHORIZATION_FAILED")
-	denied("topic trim seen --before end", "TOPIC_AUTHORIZATION_FAILED")
+	denied("topic delete --yes seen", "TOPIC_AUTHORIZATION_FAILED")
+	denied("topic trim --yes seen --before end", "TOPIC_AUTHORIZATION_FAILED")
 	for _, kind := range []string{"", " --share"} {
 		denied("group reset mine --topic seen --to end"+kind, "TOPIC_AUTHORIZATION_FAILED")
 		denied("group reset seen --topic mine --to end"+kind, "GROUP_AUTHORIZATION_FAILED")

@@ -17,7 +17,7 @@ import (
 var txnCases = []commandCase{
 	{path: "txn list", json: "-o json", fails: "--topic ordres"},
 	{path: "txn describe", json: "billing -o json", fails: "biling"},
-	{path: "txn abort", json: "billing -o json", fails: "billing --topic orders"},
+	{path: "txn abort", json: "billing --yes -o json", fails: "billing --topic orders"},
 }
 
 func TestTransactionCommands(t *testing.T) {
@@ -53,11 +53,11 @@ func TestTransactionCommands(t *testing.T) {
 	expect(0, "txn list --open", "billing Ongoing")
 	expect(0, "txn list --topic orders", fmt.Sprintf("0 4 %d 2 billing", id))
 	expect(0, "txn describe billing", "partitions of orders 0")
-	expect(exitcode.Refused, fmt.Sprint("txn abort --topic orders --producer ", id), `belongs to the id "billing"`)
+	expect(exitcode.Refused, fmt.Sprint("txn abort --yes --topic orders --producer ", id), `belongs to the id "billing"`)
 	for _, tc := range txnCases {
 		golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, nil))
 	}
-	expect(0, "txn abort billing", "no open transaction")
+	expect(0, "txn abort --yes billing", "no open transaction")
 	expect(0, "txn list --topic orders -o json", "[]")
 	expect(0, "consume orders --isolation read_committed", "committed")
 	expect(0, "consume orders --offset 4", "open")

@@ -45,7 +45,7 @@ func (a *accessProber) revokeUser(ctx context.Context) error {
 			return fmt.Errorf("%s does not serve a new user over %s: %w", port.node, port.protocol.name, err)
 		}
 	}
-	if _, err := a.cluster.command(ctx, "user", "delete", name); err != nil {
+	if _, err := a.cluster.command(ctx, "user", "delete", name, "--yes"); err != nil {
 		return err
 	}
 	// Each node learns of the deletion from etcd. The round reports one that has not done so in time.

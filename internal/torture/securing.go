@@ -199,7 +199,7 @@ func (s securing) distributeCA(ctx context.Context) error {
 
 // retire also checks that the previous CA vouches for no node any more, and that the new one does.
 func (s securing) retire(ctx context.Context) error {
-	if _, err := s.cluster.command(ctx, "security", "retire-ca"); err != nil {
+	if _, err := s.cluster.command(ctx, "security", "retire-ca", "--yes"); err != nil {
 		return err
 	}
 	outdated, err := s.cluster.profile(loadUser)

@@ -44,9 +44,10 @@ func (p page) commands(prefix string) (rests []string) {
 	return rests
 }
 
-// try runs a command line against a cluster. The page must have exactly that line.
+// try runs a command line against a cluster. The page must have exactly that line, apart from a last --yes.
 func (p page) try(c *cluster, line string) (string, error) {
-	if !strings.Contains(p.text, "$ "+line+"\n") && !strings.Contains(p.text, "`"+line+"`") {
+	typed := strings.TrimSuffix(line, " --yes")
+	if !strings.Contains(p.text, "$ "+typed+"\n") && !strings.Contains(p.text, "`"+typed+"`") {
 		return "", fmt.Errorf("%s lacks the command %s", p.name, line)
 	}
 	out, err := c.shell(p.addresses.Replace(line))

@@ -168,7 +168,7 @@ func (l securedLink) recreateTopic() {
 	l.awaitHalt("orders", "recreated")
 	check(l.t, sameContents(l.to.contents("orders", kgo.ReadUncommitted()), copied))
 
-	l.manual.run(l.to, "raftsman topic delete orders")
+	l.manual.run(l.to, "raftsman topic delete orders --yes")
 	check(l.t, l.compare("orders"))
 }
 

@@ -71,7 +71,7 @@ func TestMirrorStandby(t *testing.T) {
 		return m.States[report.Halted] == 1 && m.States[report.Copying] == orderPartitions+1
 	})
 	want := append(east.keys("refunds"), west.keys("refunds")[3:]...)
-	manual.run(east, "raftsman mirror recopy west --save late-records")
+	manual.run(east, "raftsman mirror recopy west --save late-records --yes")
 	saved, err := filepath.Glob(filepath.Join(east.Dir, "late-records", "refunds", "*"))
 	check(t, err, equal("the number of saved files", len(saved), 1))
 	_, err = west.shell("raftsman produce refunds --format json --keep-partitions --file " + saved[0])

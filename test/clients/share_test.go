@@ -177,5 +177,5 @@ func TestShareManual(t *testing.T) {
 	check(t, err)
 	c.awaitDrained(t, "workers", "jobs", 1)
 	prints("raftsman consume dlq.jobs --format json", `"resize"`, "__dlq.errors.delivery.count")
-	prints("raftsman group delete workers")
+	prints("raftsman group delete workers --yes")
 }

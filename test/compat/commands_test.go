@@ -55,6 +55,7 @@ func TestCommands(t *testing.T) {
 
 var (
 	creates  = regexp.MustCompile(`raftsman \w+ (create|keygen|register|import)`)
+	asks     = regexp.MustCompile(`raftsman (apply|\w+ (delete-offsets|delete|trim|prune|abort|recopy|decommission|resize|retire-ca|bundle))\b`)
 	destroys = regexp.MustCompile(`raftsman \w+ (delete|prune|promote|switch|decommission|rotate-ca|retire-ca|restore-metadata)( |$)`)
 )
 
@@ -112,6 +113,9 @@ func play(t *testing.T, v, release version, commands []string) (found facts, suc
 			s.awaitMirrors()
 		}
 		out, code := s.run(line)
+		if code == exitcode.Refused && asks.MatchString(line) { // a person would answer yes
+			out, code = s.run(asks.ReplaceAllString(line, "$0 --yes"))
+		}
 		if code == exitcode.Refused {
 			found[command+" is refused"] = fact{name: command}
 		}

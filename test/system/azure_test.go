@@ -75,7 +75,7 @@ func TestAzurite(t *testing.T) {
 	backup("create")
 	write(1000)
 	backup("create")
-	backup("prune", "--keep-last", "1")
+	backup("prune", "--keep-last", "1", "--yes")
 	if listed := backup("list"); strings.Count(listed, "complete") != 1 {
 		t.Errorf("after pruning:\n%s", listed)
 	}

@@ -144,7 +144,7 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	c.createPatiently("second", "--replication-factor", "2")
 	c.createPatiently("second-aside", "--partitions", "4", "--replication-factor", "2")
 	second := startLoad(t, c.Kafka, "second")
-	if out, err := c.raftsman("topic", "delete", "doomed"); err != nil {
+	if out, err := c.raftsman("topic", "delete", "doomed", "--yes"); err != nil {
 		t.Fatalf("delete: %v\n%s", err, out)
 	}
 	if backup {

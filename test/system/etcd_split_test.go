@@ -49,7 +49,7 @@ func TestEtcdSplit(t *testing.T) {
 	for i := range 12 { // each half is asked for changes, and hears of others'
 		x.changes(i%3+1, fmt.Sprintf("torn-%d", i))
 		if i == 5 {
-			out, err := x.raftsman("topic", "delete", "doomed")
+			out, err := x.raftsman("topic", "delete", "doomed", "--yes")
 			t.Logf("delete: %v %s", err, out)
 		}
 	}

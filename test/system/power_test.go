@@ -149,7 +149,7 @@ const mostTopics = 80
 
 func (p *power) deleteTopic(name string) {
 	p.Helper()
-	if out, err := p.c.raftsman("topic", "delete", name); err != nil {
+	if out, err := p.c.raftsman("topic", "delete", name, "--yes"); err != nil {
 		p.Fatalf("delete %s: %v\n%s", name, err, out)
 	}
 }

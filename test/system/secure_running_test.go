@@ -81,7 +81,7 @@ func TestRotateCA(t *testing.T) {
 	s.admin("security", "rotate-ca", "--force")
 	s.up(3)
 	s.awaitNodes("the returned node to catch up", 3, enforces)
-	s.admin("security", "retire-ca")
+	s.admin("security", "retire-ca", "--yes")
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)
 	s.works("with the second CA")
 	for id := 1; id <= 3; id++ {
@@ -92,7 +92,7 @@ func TestRotateCA(t *testing.T) {
 
 	s.Stop(3)
 	s.admin("security", "rotate-ca", "--force")
-	s.admin("security", "retire-ca", "--force")
+	s.admin("security", "retire-ca", "--yes", "--force")
 	s.up(3, s.joining(1)...)
 	s.awaitNodes("the returned node to have a new certificate", 3, enforces)
 	s.awaitHolders(1, 2, 3)

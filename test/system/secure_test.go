@@ -143,7 +143,7 @@ func TestSecuredWithOwnEtcd(t *testing.T) {
 		return enforces(status, n) && n.Generation == 1 && n.HoldsCA
 	})
 	s.admin("security", "rotate-ca")
-	s.admin("security", "retire-ca")
+	s.admin("security", "retire-ca", "--yes")
 	s.works("with a new CA")
 }
 

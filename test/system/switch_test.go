@@ -164,7 +164,7 @@ func (s drillSite) replaceGuest(n int) {
 	s.t.Helper()
 	s.admin("acl", "create", "--allow", fmt.Sprint("User:guest-", n), "--topic", "orders", "--operation", "read")
 	if n > 1 {
-		s.admin("acl", "delete", "--allow", fmt.Sprint("User:guest-", n-1), "--topic", "orders", "--operation", "read")
+		s.admin("acl", "delete", "--yes", "--allow", fmt.Sprint("User:guest-", n-1), "--topic", "orders", "--operation", "read")
 	}
 }
 

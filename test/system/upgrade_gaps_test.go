@@ -34,6 +34,7 @@ type gappedBackup struct {
 
 // verifiedBackup is the output of `raftsman backup verify -o json`.
 type verifiedBackup struct {
+	ID    string
 	Whole bool
 	Gaps  []backup.Gap
 }
@@ -105,17 +106,17 @@ func (u *upgrade) restoreWithGap(b gappedBackup) {
 		return
 	}
 	var got verifiedBackup
-	if err := errors.Join(u.cliJSON(u.current, &got, "backup", "verify", b.dir), b.compare(got)); err != nil {
+	if err := errors.Join(u.cliJSON(u.current, &got, "backup", "verify", b.dir, "--accept-loss"), b.compare(got)); err != nil {
 		u.t.Fatalf("bin/raftsman verifies the release's backup with a gap: %v", err)
 	}
-	out, err := u.cli(u.current, "backup", "verify", b.dir, "--require-whole")
+	out, err := u.cli(u.current, "backup", "verify", b.dir)
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != exitcode.Refused || !strings.Contains(out, b.topic) {
-		u.t.Fatalf("--require-whole must refuse the backup with a gap: %v\n%s", err, out)
+		u.t.Fatalf("backup verify must refuse the backup with a gap: %v\n%s", err, out)
 	}
-	u.retryCLI(u.current, "backup", "restore", "--quiet", b.dir, "--replication-factor", "3")
+	u.retryCLI(u.current, "backup", "restore", "--quiet", b.dir, "--id", got.ID, "--replication-factor", "3")
 	u.checkLog("after the restore of a backup with a gap", place{b.topic, 0}, readUncommitted, b.log)
 
-	u.source.retryCLI(u.current, "backup", "create", "--quiet", b.dir, b.topic, "--no-groups", "--require-whole")
-	u.retryCLI(u.current, "backup", "verify", b.dir, "--require-whole")
+	u.source.retryCLI(u.current, "backup", "create", "--quiet", b.dir, b.topic, "--no-groups")
+	u.retryCLI(u.current, "backup", "verify", b.dir)
 	u.step("the backup with a gap is restored and continued")
 }

@@ -68,7 +68,7 @@ func (u *upgrade) checkProtection() {
 func (e embeddedUpgrade) checkDeletionDisabled() {
 	e.t.Helper()
 	e.until("a refused deletion", func() error {
-		if _, err := e.try("", "topic", "delete", "lines"); err == nil || !strings.Contains(err.Error(), config.DeleteTopicEnable) {
+		if _, err := e.try("", "topic", "delete", "lines", "--yes"); err == nil || !strings.Contains(err.Error(), config.DeleteTopicEnable) {
 			return fmt.Errorf("got %v, want a refusal that names %s", err, config.DeleteTopicEnable)
 		}
 		return nil

@@ -37,7 +37,7 @@ func (u *upgrade) recopy(program string) {
 		}
 		return nil
 	})
-	u.retryCLI(program, "mirror", "recopy", name, "--discard")
+	u.retryCLI(program, "mirror", "recopy", name, "--discard", "--yes")
 	u.checkLog("after a recopy", recopiedLog, readUncommitted, u.want.logs[recopiedLog])
 	u.noteMirroredTopic(name) // a switch stores all copied settings
 	u.step("%v has diverged, and is copied again", recopiedLog)

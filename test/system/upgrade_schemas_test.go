@@ -75,7 +75,7 @@ func (u *upgrade) writeSchemas(program string) {
 // deleteSchema is not repeated, because a second deletion fails.
 func (u *upgrade) deleteSchema(program string, s storedSchema, flags ...string) {
 	u.t.Helper()
-	if out, err := u.cli(program, append([]string{"schema", "delete", s.Subject, "--version", fmt.Sprint(s.Version)}, flags...)...); err != nil {
+	if out, err := u.cli(program, append([]string{"schema", "delete", s.Subject, "--yes", "--version", fmt.Sprint(s.Version)}, flags...)...); err != nil {
 		u.t.Fatalf("delete %+v: %v\n%s", s, err, out)
 	}
 }

@@ -67,7 +67,7 @@ See docs/operations/apply.md.`,
 	f := cmd.Flags()
 	f.StringArrayVarP(&a.files, "file", "f", nil, "the YAML file; - is standard input")
 	f.BoolVar(&a.result.DryRun, "dry-run", false, "show the difference, and change nothing")
-	f.BoolVar(&a.opts.Prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks")
+	f.BoolVar(&a.opts.Prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks; a script also needs --yes")
 	f.StringArrayVar(&a.opts.Prefixes, "prune-prefix", nil, "limit --prune to users, groups, quotas and the ACLs of resources whose names begin with this; may be repeated")
 	f.BoolVar(&a.opts.SkipMirrored, "skip-mirrored", false, "for a standby: do not create the topics that a mirror selects")
 	f.BoolVar(&a.opts.AcceptLoss, "accept-loss", false, "go ahead even if the change deletes records, offsets or jobs that exist")
@@ -109,23 +109,36 @@ func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *cluste
 		return err
 	}
 	a.warn(cmd, plan.Warnings)
-	risky := a.warn(cmd, plan.Losses) || plan.Removals() > a.removes
+	risky := a.warn(cmd, plan.Losses)
 	if a.result.DryRun {
 		a.result.Changes = output.ListOf(plan.Changes())
 		return nil
 	}
-	if a.removes = plan.Removals(); risky && a.confirm.Wanted(cmd) {
-		if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { listChanges(w, plan.Changes()) }); err != nil {
-			return err
-		}
-		if err := cmdutil.Ask(cmd, "Make these changes?"); err != nil {
+	if plan.Removals() > a.removes || risky && cmdutil.Typed(cmd) {
+		if err := a.confirmChanges(cmd, plan); err != nil {
 			return err
 		}
 	}
+	a.removes = plan.Removals()
 	a.began = true
 	done, err := c.Apply(cmd.Context(), plan)
 	a.result.Changes = append(a.result.Changes, done...)
 	return err
+}
+
+// confirmChanges lists the plan's changes and asks about them, unless the command has --yes.
+func (a *apply) confirmChanges(cmd *cobra.Command, plan *clusterfile.Plan) error {
+	if a.confirm.Given() {
+		return nil
+	}
+	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { listChanges(w, plan.Changes()) }); err != nil {
+		return err
+	}
+	question := "Make these changes?"
+	if removals := plan.Removals(); removals > 0 {
+		question = fmt.Sprintf("Make these changes, which delete %s?", output.Plural(removals, "entry", "entries"))
+	}
+	return a.confirm.Confirm(cmd, question)
 }
 
 // warn prints each warning once, and reports whether any was new.

@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -119,6 +120,23 @@ func damaged(err error) error {
 	}
 	return err
 }
+
+// findToRestore returns the backup with the id. Without one it returns the newest, unless that is in doubt.
+func findToRestore(ctx context.Context, place backup.Place, id string, want backup.Wanted) (m backup.Manifest, err error) {
+	if id == "" {
+		id, err = backup.Choose(ctx, place, want)
+	}
+	if errors.As(err, new(*backup.DoubtError)) {
+		return m, exitcode.With(exitcode.Refused, err)
+	}
+	if err != nil {
+		return m, damaged(err)
+	}
+	m, err = backup.Find(ctx, place, id)
+	return m, damaged(err)
+}
+
+const restoreIDHelp = "backup to use (default: the newest complete one, unless it lacks something or another may be meant)"
 
 func placeAnd(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {

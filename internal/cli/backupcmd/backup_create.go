@@ -3,7 +3,6 @@ package backupcmd
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -17,13 +16,13 @@ import (
 
 func newBackupCreate() *cobra.Command {
 	var (
-		kafka    cmdutil.KafkaFlags
-		security bool
-		whole    bool
-		place    placeFlags
-		work     workFlags
-		opts     backup.CreateOptions
-		form     output.Format
+		kafka      cmdutil.KafkaFlags
+		security   bool
+		acceptLoss bool
+		place      placeFlags
+		work       workFlags
+		opts       backup.CreateOptions
+		form       output.Format
 	)
 	cmd := &cobra.Command{
 		Use:   "create PLACE [TOPIC...]",
@@ -36,11 +35,10 @@ interrupted backup.
 A backup has each transaction wholly or not at all, with its group offsets. For that, commits wait
 a moment at the start, and compaction waits until a partition is copied.
 
-Topics that are being restored are skipped, and a partition without a leader keeps its content from
-the previous backup. In both cases, and if transactions cannot be kept atomic, the backup is
-completed and the exit code is 1. A topic that is deleted before it is copied is left out, which is
-an error only if it was given by name. Records that retention or a trim removes before they are
-copied are named, which is an error only if the backup has no records left.
+The exit code is 1 if the backup lacks records, or if transactions cannot be kept atomic. The backup is
+still completed. It lacks topics that are being restored or are deleted before they are copied, and
+records that retention or a trim removes first. A partition without a leader keeps its content from
+the previous backup.
 
 ` + placeHelp + `
 
@@ -94,23 +92,15 @@ docs/operations/backup.md`,
 			if err == nil && len(m.LeftOut) > 0 {
 				err = fmt.Errorf("%s: make another backup when they are restored; if the restore was abandoned, delete them", row.leftOut())
 			}
-			if slices.ContainsFunc(m.Deleted, func(name string) bool { return whole || slices.Contains(opts.Topics, name) }) {
-				err = errors.Join(err, errors.New(row.deleted()))
-			} else if len(m.Deleted) > 0 {
-				w.Note(row.deleted())
-			}
-			if len(m.Gaps) > 0 {
-				gaps := row.gaps() + "; to avoid that, back up more often or faster (--rate, --concurrency), or raise the retention"
-				if whole || row.Batches == 0 {
-					err = errors.Join(err, errors.New(gaps))
+			for _, line := range row.losses() {
+				if acceptLoss {
+					w.Note(line)
 				} else {
-					w.Note(gaps)
+					err = errors.Join(err, fmt.Errorf("%s; --accept-loss lets such a backup succeed", line))
 				}
 			}
-			if len(m.Unrepaired) > 0 && whole {
-				err = errors.Join(err, errors.New(row.unrepaired()))
-			} else if len(m.Unrepaired) > 0 {
-				w.Note(row.unrepaired())
+			if acceptLoss && len(m.Gaps) > 0 && row.Batches == 0 {
+				err = errors.Join(err, fmt.Errorf("backup %s has no records left", m.ID))
 			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
@@ -128,7 +118,7 @@ docs/operations/backup.md`,
 	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "approximate size of a backup object, in bytes")
 	flagvalue.Sizes(cmd.Flags(), "object-bytes")
 	cmd.Flags().BoolVar(&security, "security", false, "also back up users, ACLs, quotas, deny files and the CA; needs --key-file and a superuser")
-	cmd.Flags().BoolVar(&whole, "require-whole", false, "exit with 1 if the backup lacks any records; it is still completed")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "exit with 0 although the backup lacks records that the cluster no longer has")
 	kafka.Bind(cmd)
 	place.bind(cmd)
 	work.bind(cmd)

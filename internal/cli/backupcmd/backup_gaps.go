@@ -36,6 +36,20 @@ func (r backupRow) corrupt() string {
 
 const repairAdvice = "raftsman backup create makes an intact backup of what the cluster still has"
 
+// losses returns one line for each kind of records that left the cluster before the backup could copy them.
+func (r backupRow) losses() (lines []string) {
+	if len(r.Deleted) > 0 {
+		lines = append(lines, r.deleted())
+	}
+	if len(r.Gaps) > 0 {
+		lines = append(lines, r.gaps()+"; to avoid that, back up more often or faster (--rate, --concurrency), or raise the retention")
+	}
+	if len(r.Unrepaired) > 0 {
+		lines = append(lines, r.unrepaired())
+	}
+	return lines
+}
+
 // lacks returns one line for each reason why the backup is not whole.
 func (r backupRow) lacks() (lines []string) {
 	if len(r.LeftOut) > 0 {

@@ -38,6 +38,10 @@ original offsets, and commits the group offsets. Each object is verified before 
 corrupt one stops the restore. Existing topics must be empty. Producers can write once everything is
 restored. To resume an interrupted or refused restore, repeat it with the --id that it printed.
 
+Without --id it takes the newest backup. It exits with 3, and names the ids to choose from, if that
+backup lacks records, if an older one has other topics or higher offsets, or if PLACE also has backups
+of another cluster.
+
 Transactions that were open at the time of the backup are aborted. The command warns if it may
 restore a part of a transaction.
 
@@ -65,9 +69,9 @@ docs/operations/backup.md`,
 			if err != nil {
 				return err
 			}
-			m, err := backup.Find(cmd.Context(), from, id)
+			m, err := findToRestore(cmd.Context(), from, id, backup.Wanted{Topics: args[1:], NoGroups: opts.NoGroups})
 			if err != nil {
-				return damaged(err)
+				return err
 			}
 			client, err := kafka.Connect(cmd)
 			if err != nil {
@@ -115,7 +119,7 @@ docs/operations/backup.md`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
+	f.StringVar(&id, "id", "", restoreIDHelp)
 	f.StringToStringVar(&rename, "rename", nil, "restore a topic under another name, OLD=NEW; may be repeated")
 	f.StringArrayVar(&config, "config", nil, "override a setting of the created topics, NAME=VALUE; may be repeated")
 	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup, or the default if nobody chose it")

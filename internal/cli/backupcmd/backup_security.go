@@ -135,9 +135,9 @@ docs/operations/backup.md`,
 			if err != nil {
 				return err
 			}
-			m, err := backup.Find(cmd.Context(), from, id)
+			m, err := findToRestore(cmd.Context(), from, id, backup.Wanted{Security: true})
 			if err != nil {
-				return damaged(err)
+				return err
 			}
 			if m.Security == nil {
 				return fmt.Errorf("backup %s was made without --security: choose another from raftsman backup list with --id", m.ID)
@@ -156,7 +156,7 @@ docs/operations/backup.md`,
 			return output.Render(cmd, form, done, done.table)
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
+	cmd.Flags().StringVar(&id, "id", "", restoreIDHelp)
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "empty data directory of the new cluster's first node (required)")
 	place.bind(cmd)
 	form.Bind(cmd)

@@ -1,8 +1,10 @@
 package backupcmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,15 +18,17 @@ import (
 type backupVerdict struct {
 	backupRow
 	Damage []*backup.DamageError `json:"damage"`
+	// Others are the newest backups of the other clusters and kinds.
+	Others []backupVerdict `json:"others,omitempty"`
 }
 
 func newBackupVerify() *cobra.Command {
 	var (
-		place placeFlags
-		work  workFlags
-		id    string
-		whole bool
-		form  output.Format
+		place      placeFlags
+		work       workFlags
+		id         string
+		acceptLoss bool
+		form       output.Format
 	)
 	cmd := &cobra.Command{
 		Use:   "verify PLACE",
@@ -32,7 +36,7 @@ func newBackupVerify() *cobra.Command {
 		Long: `Reads a whole backup and reports corruption by object, bytes, partition and offsets. It needs no
 cluster. It also names the records that the backup never had. Corruption is recorded in PLACE, so
 that the next backup copies those records again.
-Exit codes: 0 intact; 3 corrupt, or not whole with --require-whole; 1 the backup could not be read.
+Exit codes: 0 intact; 3 corrupt, or it lacks records; 1 the backup could not be read.
 
 ` + placeHelp,
 		Example: `  raftsman backup verify /var/backups/raftsman
@@ -43,46 +47,88 @@ Exit codes: 0 intact; 3 corrupt, or not whole with --require-whole; 1 the backup
 			if err != nil {
 				return err
 			}
-			w, end, err := work.begin(cmd, "verify")
+			v, err := verify(cmd, from, id, &work)
+			if err == nil && id == "" {
+				v.Others, err = verifyOthers(cmd, from, v.ID, &work)
+			}
 			if err != nil {
 				return err
 			}
-			m, err := backup.Find(cmd.Context(), from, id)
-			if err != nil {
-				return damaged(err)
-			}
-			v := backupVerdict{rowOf(m), []*backup.DamageError{}}
-			err = backup.Verify(cmd.Context(), from, m, backup.VerifyOptions{Work: w, Damage: func(d *backup.DamageError) { v.Damage = append(v.Damage, d) }})
-			end()
-			if err != nil {
+			all := append([]backupVerdict{v}, v.Others...)
+			err = output.Render(cmd, form, v, func(w io.Writer) { verdictsTable(w, all) })
+			switch {
+			case err != nil:
 				return err
+			case slices.ContainsFunc(all, func(v backupVerdict) bool { return len(v.Damage) > 0 }):
+				return exitcode.With(exitcode.Refused, nil)
+			case !acceptLoss && slices.ContainsFunc(all, func(v backupVerdict) bool { return v.partial }):
+				return exitcode.With(exitcode.Refused, errors.New("nothing is corrupt, but a backup lacks records; --accept-loss lets that succeed"))
 			}
-			if len(v.Damage) > 0 {
-				v.State, v.Whole = "damaged", false
-			}
-			err = output.Render(cmd, form, v, func(w io.Writer) {
-				v.table(w)
-				v.printLacks(w)
-				if why := v.notAtomic(); why != "" {
-					fmt.Fprintf(w, "\n%s\n", why)
-				}
-				for _, d := range v.Damage {
-					fmt.Fprintf(w, "\n%v\n", d)
-				}
-				if len(v.Damage) > 0 {
-					fmt.Fprintf(w, "\nonce this is recorded in the location, %s\n", repairAdvice)
-				}
-			})
-			if err == nil && (len(v.Damage) > 0 || whole && !v.Whole) {
-				err = exitcode.With(exitcode.Refused, nil)
-			}
-			return err
+			return nil
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
-	cmd.Flags().BoolVar(&whole, "require-whole", false, "exit with 3 unless the backup is known to lack no records")
+	cmd.Flags().StringVar(&id, "id", "", "backup to verify (default: the newest complete one of each cluster and selection of topics)")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "exit with 0 although an intact backup lacks records")
 	place.bind(cmd)
 	work.bind(cmd)
 	form.Bind(cmd)
 	return cmd
+}
+
+func verify(cmd *cobra.Command, place backup.Place, id string, work *workFlags) (v backupVerdict, err error) {
+	w, end, err := work.begin(cmd, "verify")
+	if err != nil {
+		return v, err
+	}
+	defer end()
+	m, err := backup.Find(cmd.Context(), place, id)
+	if err != nil {
+		return v, damaged(err)
+	}
+	v = backupVerdict{backupRow: rowOf(m), Damage: []*backup.DamageError{}}
+	err = backup.Verify(cmd.Context(), place, m, backup.VerifyOptions{Work: w, Damage: func(d *backup.DamageError) { v.Damage = append(v.Damage, d) }})
+	if len(v.Damage) > 0 {
+		v.State = "damaged"
+		v.Whole = false
+	}
+	return v, err
+}
+
+// verifyOthers keeps a frequent backup of one topic from standing for the nightly one of all.
+func verifyOthers(cmd *cobra.Command, place backup.Place, newest string, work *workFlags) (others []backupVerdict, err error) {
+	ids, err := backup.Latest(cmd.Context(), place)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if id == newest {
+			continue
+		}
+		v, err := verify(cmd, place, id, work)
+		if err != nil {
+			return nil, err
+		}
+		others = append(others, v)
+	}
+	return others, nil
+}
+
+func verdictsTable(w io.Writer, all []backupVerdict) {
+	var rows []backupRow
+	for _, v := range all {
+		rows = append(rows, v.backupRow)
+	}
+	backupTable(w, rows)
+	for _, v := range all {
+		v.printLacks(w)
+		if why := v.notAtomic(); why != "" {
+			fmt.Fprintf(w, "\n%s\n", why)
+		}
+		for _, d := range v.Damage {
+			fmt.Fprintf(w, "\n%v\n", d)
+		}
+		if len(v.Damage) > 0 {
+			fmt.Fprintf(w, "\nonce this is recorded in the location, %s\n", repairAdvice)
+		}
+	}
 }

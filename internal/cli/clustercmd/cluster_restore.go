@@ -180,7 +180,7 @@ func (f *restoreFlags) confirm(cmd *cobra.Command, r *restoreResult) error {
 		return nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && !output.IsTerminal(in) {
-		return exitcode.Invalid(errors.New("no terminal to confirm on: use --dry-run to see the plan, and --yes to carry it out"))
+		return exitcode.Refusef("this would overwrite the cluster's keys in etcd, and there is no terminal to confirm on: --dry-run shows the plan, and --yes carries it out")
 	}
 	if err := output.RenderTo(cmd.ErrOrStderr(), r.table); err != nil {
 		return err

@@ -55,14 +55,14 @@ func newDecommission() *cobra.Command {
 		Use:   "decommission NODE",
 		Short: "Move all replicas off a node permanently",
 		Long: `Moves all replicas off the node, after which you can stop it and wipe its disk. If the
-node is dead, its replicas are rebuilt from the others at once. Typed at a terminal, the
-command asks for confirmation.` + opHelp,
+node is dead, its replicas are rebuilt from the others at once. The command asks first, and
+a script needs --yes.` + opHelp,
 		Example: `  raftsman node decommission 2
   raftsman node decommission 2 --yes --no-wait`,
 		Args: cmdutil.ExactArgs("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if confirm.Wanted(cmd) {
-				if err := confirmDecommission(cmd, &ask.To, args[0]); err != nil {
+			if !confirm.Given() {
+				if err := confirmDecommission(cmd, &confirm, &ask.To, args[0]); err != nil {
 					return err
 				}
 			}
@@ -75,12 +75,20 @@ command asks for confirmation.` + opHelp,
 	return cmd
 }
 
-func confirmDecommission(cmd *cobra.Command, to *cmdutil.HTTPFlags, text string) error {
+func confirmDecommission(cmd *cobra.Command, confirm *cmdutil.Confirmation, to *cmdutil.HTTPFlags, text string) error {
 	n, err := findLeaving(to, cmd, text)
 	if err != nil {
 		return err
 	}
-	return askDecommission(cmd, n)
+	return confirm.Confirm(cmd, decommissionQuestion(n))
+}
+
+func decommissionQuestion(n health.Node) string {
+	size := ""
+	if n.Bytes > 0 {
+		size = ", about " + health.Size(n.Bytes)
+	}
+	return fmt.Sprintf("Permanently move %s%s off node %d?", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node)
 }
 
 // findLeaving finds a node that is to be decommissioned. One that is gone and holds nothing
@@ -94,14 +102,6 @@ func findLeaving(h *cmdutil.HTTPFlags, cmd *cobra.Command, text string) (n healt
 		n = nodes[i]
 	}
 	return n, err
-}
-
-func askDecommission(cmd *cobra.Command, n health.Node) error {
-	size := ""
-	if n.Bytes > 0 {
-		size = ", about " + health.Size(n.Bytes)
-	}
-	return cmdutil.Ask(cmd, fmt.Sprintf("Permanently move %s%s off node %d?", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node))
 }
 
 func (o *OpFlags) runOnNode(cmd *cobra.Command, kind cluster.OpKind, text string) error {

@@ -27,7 +27,7 @@ func TestDecommissionAsks(t *testing.T) {
 		cmd.SetContext(t.Context())
 		cmd.SetIn(strings.NewReader(answer))
 		cmd.SetErr(&errs)
-		err := askDecommission(cmd, health.Node{Node: cluster.Node{Node: 2, Replicas: 37}, Bytes: 5 << 30})
+		err := cmdutil.Ask(cmd, decommissionQuestion(health.Node{Node: cluster.Node{Node: 2, Replicas: 37}, Bytes: 5 << 30}))
 		if exitcode.Of(err) != want || !strings.Contains(errs.String(), "37 replicas, about 5.0 GiB off node 2") {
 			t.Errorf("%q: %v, asked %q", answer, err, errs.String())
 		}

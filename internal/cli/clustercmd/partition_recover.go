@@ -73,6 +73,7 @@ shows what each surviving replica has, and restarts the partition from one of th
 replicas. If no replica is left and all nodes are named, the partition restarts empty.
 
 The survivor takes over the records that it lacks from tiered storage, if they were uploaded.
+If it may not get them all, as while the store is down, the command exits with 3.
 Other acknowledged records that it lacks are lost, so bring the nodes back instead if you can.
 A transaction that loses records here keeps those in other partitions: it is no longer atomic.
 Without --destroyed the command changes nothing. A named node that returns quarantines its old
@@ -102,8 +103,8 @@ See docs/operations/recovery.md.`,
 }
 
 func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error {
-	if f.store.ignore && (f.store.prefer || f.store.require) {
-		return exitcode.Invalid(errors.New("--ignore-tiered-storage contradicts --prefer-tiered-storage and --require-tiered-storage: remove one"))
+	if f.store.ignore && f.store.prefer {
+		return exitcode.Invalid(errors.New("--ignore-tiered-storage contradicts --prefer-tiered-storage: remove one"))
 	}
 	r, err := f.look(cmd, topic, index)
 	if err != nil {
@@ -121,9 +122,10 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 			return err
 		}
 	}
-	if (len(f.destroyed) > 0 || f.dryRun) && f.store.require && f.store.mayLeaveBehind(r.Uploaded) {
+	deciding := len(f.destroyed) > 0 || f.dryRun
+	if err := admin.MayLeaveBehind(r.Uploaded, f.store.prefer); err != nil && deciding && !f.store.acceptLoss {
 		return errors.Join(output.Render(cmd, f.format, r, r.table),
-			errors.New("uploaded records may be left behind, so nothing was changed: follow the report, or omit --require-tiered-storage"))
+			exitcode.Refusef("%w, so nothing was changed: follow the report, or go ahead without them with --accept-loss", err))
 	}
 	if len(f.destroyed) == 0 || f.dryRun {
 		if err := output.Render(cmd, f.format, r, r.table); err != nil || f.dryRun {
@@ -141,7 +143,7 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 	if err := f.carryOut(cmd, r, chosen); err != nil {
 		return err
 	}
-	if !r.checkTakeover(cmd.Context(), chosen) && f.store.require {
+	if !r.checkTakeover(cmd.Context(), chosen) && !f.store.acceptLoss {
 		err = errors.New("the partition was recovered, but perhaps without its uploaded records; do not repeat the command")
 	}
 	return errors.Join(output.Render(cmd, f.format, r, r.table), err)
@@ -217,13 +219,13 @@ func (f *recoverFlags) choose(r *recoverResult) (admin.SurvivorState, error) {
 
 func (f *recoverFlags) confirm(cmd *cobra.Command, r *recoverResult) error {
 	if f.yes && r.Chosen == 0 && !cmd.Flags().Changed("survivor") {
-		return exitcode.Invalid(fmt.Errorf("no replica of %s/%d is left, all its records would be lost: confirm that with --survivor 0", r.Topic, r.Partition))
+		return exitcode.Refusef("no replica of %s/%d is left, all its records would be lost: confirm that with --survivor 0", r.Topic, r.Partition)
 	}
 	if f.yes {
 		return nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && !output.IsTerminal(in) {
-		return exitcode.Invalid(errors.New("no terminal to confirm on: use --yes-i-know-data-may-be-lost"))
+		return exitcode.Refusef("records of %s/%d that only the destroyed replicas had would be lost, and there is no terminal to confirm on: --yes-i-know-data-may-be-lost goes ahead", r.Topic, r.Partition)
 	}
 	if err := output.RenderTo(cmd.ErrOrStderr(), r.table); err != nil {
 		return err
@@ -254,6 +256,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen adm
 		Topic: r.Topic, Partition: r.Partition, Replica: chosen.Replica, Revision: chosen.Revision,
 		Empty: chosen.Replica == 0, Destroyed: f.destroyed, DataMayBeLost: true, Term: chosen.Term,
 		TakeOver: r.takenOver(), IgnoreTieredStorage: r.takenOver() == 0, PreferTieredStorage: f.store.prefer,
+		AcceptLoss: f.store.acceptLoss,
 	}
 	for _, s := range r.Survivors {
 		req.Term = max(req.Term, s.Term, s.LastTerm)

@@ -15,18 +15,13 @@ import (
 )
 
 // storeFlags say how a recovery treats tiered storage.
-type storeFlags struct{ ignore, prefer, require bool }
+type storeFlags struct{ ignore, prefer, acceptLoss bool }
 
 func (f *storeFlags) bind(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.BoolVar(&f.ignore, "ignore-tiered-storage", false, "give up the uploaded records that the survivor lacks, and reuse their offsets")
 	fs.BoolVar(&f.prefer, "prefer-tiered-storage", false, "take uploads over despite signs of a clone, and destroy the survivor's records that precede or contradict them")
-	fs.BoolVar(&f.require, "require-tiered-storage", false, "change nothing if uploaded records may be left behind")
-}
-
-// mayLeaveBehind counts missing offsets too: the survivor's raft log can have them, which cancels a takeover.
-func (f *storeFlags) mayLeaveBehind(all []admin.UploadedRecords) bool {
-	return slices.ContainsFunc(all, func(u admin.UploadedRecords) bool { return u.Problem != "" || len(u.Missing) > 0 && !f.prefer })
+	fs.BoolVar(&f.acceptLoss, "accept-loss", false, "take over the uploads that can be taken over, and give up the others")
 }
 
 // searchStore asks the chosen node what tiered storage has beyond its replica.

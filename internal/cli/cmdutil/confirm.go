@@ -15,18 +15,42 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
-// Confirmation guards a destructive command. It asks a person at a terminal, and never a script.
+// Confirmation guards a destructive command. It asks a person at a terminal, and a script needs --yes.
 type Confirmation struct{ yes bool }
 
 // Bind adds --yes.
 func (c *Confirmation) Bind(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
+	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "go ahead without a question")
 }
 
-// Wanted reports whether a person has typed the command, sees the question and can answer it.
-func (c *Confirmation) Wanted(cmd *cobra.Command) bool {
+// Given reports whether the command has --yes, so that it need not find out what to ask.
+func (c *Confirmation) Given() bool { return c.yes }
+
+// Confirm returns nil with --yes, or if a person answers yes. The question says what would be destroyed,
+// and is also part of the refusal when nobody can be asked.
+func (c *Confirmation) Confirm(cmd *cobra.Command, question string) error {
+	switch {
+	case c.yes:
+		return nil
+	case !Typed(cmd):
+		return exitcode.Refusef("%s Nobody at a terminal can be asked, so nothing was done; --yes goes ahead", question)
+	}
+	return Ask(cmd, question)
+}
+
+// ConfirmIfTyped lets a script go ahead. It is for a command that destroys nothing, or that has consent from another flag.
+func (c *Confirmation) ConfirmIfTyped(cmd *cobra.Command, question string) error {
+	if c.yes || !Typed(cmd) {
+		return nil
+	}
+	return Ask(cmd, question)
+}
+
+// Typed reports whether a person has typed the command, sees a question and can answer it. A terminal
+// is not enough: a script that has one, as in many CI systems, would wait for ever.
+func Typed(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
-	return !c.yes && ok && leadsForeground(in) && output.ScreenOf(cmd.ErrOrStderr()).Terminal
+	return ok && leadsForeground(in) && output.ScreenOf(cmd.ErrOrStderr()).Terminal
 }
 
 // leadsForeground reports whether this process leads a terminal's foreground process group. An
@@ -34,14 +58,6 @@ func (c *Confirmation) Wanted(cmd *cobra.Command) bool {
 func leadsForeground(terminal *os.File) bool {
 	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && group == os.Getpid()
-}
-
-// Confirm is Ask, if the question is wanted.
-func (c *Confirmation) Confirm(cmd *cobra.Command, question string) error {
-	if !c.Wanted(cmd) {
-		return nil
-	}
-	return Ask(cmd, question)
 }
 
 // Ask returns nil only if the answer is yes. Names in the question must be printable.

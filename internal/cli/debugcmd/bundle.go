@@ -42,6 +42,8 @@ type bundleFlags struct {
 	logs   []string
 	units  []string
 	since  time.Duration
+
+	confirm cmdutil.Confirmation
 }
 
 // bundleReport says what is in a bundle; it is in it too.
@@ -83,11 +85,12 @@ also in bundle.json. If no node responds, the file is still written and the exit
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&b.file, "file", "", "file to write (default: raftsman-bundle-TIME.tar.gz)")
+	f.StringVar(&b.file, "file", "", "file to write; a script needs --yes to overwrite one (default: raftsman-bundle-TIME.tar.gz)")
 	f.StringVar(&b.config, "config", cmdutil.DefaultConfigFile, "a node's configuration file on this host")
 	f.StringArrayVar(&b.logs, "log", nil, "log file on this host, of which the last 16 MiB are included; may be repeated")
 	f.StringArrayVar(&b.units, "unit", nil, "systemd unit on this host whose journal is included; may be repeated")
 	f.DurationVar(&b.since, "since", 24*time.Hour, "with --unit: how much of the journal to include")
+	b.confirm.Bind(cmd)
 	b.to.Bind(cmd)
 	b.format.Bind(cmd)
 	return cmd
@@ -96,6 +99,11 @@ also in bundle.json. If no node responds, the file is still written and the exit
 func (b *bundleFlags) run(cmd *cobra.Command) error {
 	now := time.Now().UTC()
 	name := cmp.Or(b.file, "raftsman-bundle-"+now.Format("20060102-150405")+".tar.gz")
+	if info, err := os.Stat(name); err == nil && info.Size() > 0 {
+		if err := b.confirm.Confirm(cmd, fmt.Sprintf("Overwrite %s?", textio.Printable(name))); err != nil {
+			return err
+		}
+	}
 	out, err := os.CreateTemp(filepath.Dir(name), ".raftsman-bundle-*") // readable for its owner alone
 	if err != nil {
 		var why *fs.PathError

@@ -116,6 +116,18 @@ func notShareGroup(name string) error {
 	return exitcode.Refusef("group %q is a consumer group, not a share group: choose another name, or delete it first", name)
 }
 
+// confirmGroupDeletion asks only about a group that exists, and otherwise returns errNoGroup.
+func confirmGroupDeletion(cmd *cobra.Command, kafka *cmdutil.KafkaFlags, confirm *cmdutil.Confirmation, name string) error {
+	err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+		_, err := knownGroup(ctx, adm, name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return confirm.Confirm(cmd, fmt.Sprintf("Delete group %q and all its offsets?", name))
+}
+
 func newGroupDelete() *cobra.Command {
 	var (
 		kafka    cmdutil.KafkaFlags
@@ -129,8 +141,15 @@ func newGroupDelete() *cobra.Command {
 		Example: "  raftsman group delete orders-billing",
 		Args:    cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := confirm.Confirm(cmd, fmt.Sprintf("Delete group %q and all its offsets?", args[0])); err != nil {
-				return err
+			if !confirm.Given() {
+				err := confirmGroupDeletion(cmd, &kafka, &confirm, args[0])
+				if errors.Is(err, errNoGroup) && tolerant {
+					absent := deleted{Name: args[0]}
+					return output.Render(cmd, format, absent, absent.table)
+				}
+				if err != nil {
+					return err
+				}
 			}
 			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 				switch err := clientutil.DeleteGroup(ctx, adm, args[0]); {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -28,7 +29,7 @@ func newTopicDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete topics and all their records",
-		Long:  "Deletes topics. Typed at a terminal, it asks first." + choiceHelp,
+		Long:  "Deletes topics. It asks first, and a script needs --yes." + choiceHelp,
 		Example: `  raftsman topic delete orders
   raftsman topic delete 'test-*' --if-exists --dry-run
   raftsman topic delete 'test-*' --if-exists --yes`,
@@ -40,16 +41,17 @@ func newTopicDelete() *cobra.Command {
 					return previewDeletion(ctx, cmd, call, choice.tolerant)
 				})
 			}
-			if err == nil && len(names) > 0 {
-				err = confirm.Confirm(cmd, fmt.Sprintf("Delete %s with all records?", topicsText(names)))
+			var absent map[string]bool
+			if err == nil && !confirm.Given() {
+				absent, err = confirmDeletion(cmd, &kafka, &confirm, names)
 			}
 			if err != nil {
 				return err
 			}
 			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (deleted, error) {
-				m, err := call.adm.Metadata(ctx, call.name)
-				if err == nil { // the id is zero if the node that was asked does not know the topic yet
-					err = call.topics.Delete(ctx, call.name, m.Topics[call.name].ID)
+				var err error = kerr.UnknownTopicOrPartition
+				if !absent[call.name] {
+					err = deleteTopic(ctx, call)
 				}
 				unknown := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 				switch {
@@ -71,6 +73,42 @@ func newTopicDelete() *cobra.Command {
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
+}
+
+// confirmDeletion asks about the topics that exist. It returns the others, for which there is no consent.
+func confirmDeletion(cmd *cobra.Command, kafka *cmdutil.KafkaFlags, confirm *cmdutil.Confirmation, names []string) (absent map[string]bool, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	var found kadm.Metadata
+	err = kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
+		found, err = adm.Metadata(ctx, names...)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look for %s: %w", topicsText(names), err)
+	}
+	absent = make(map[string]bool)
+	var present []string
+	for _, name := range names {
+		if errors.Is(found.Topics[name].Err, kerr.UnknownTopicOrPartition) {
+			absent[name] = true
+		} else {
+			present = append(present, name)
+		}
+	}
+	if len(present) == 0 {
+		return absent, nil
+	}
+	return absent, confirm.Confirm(cmd, fmt.Sprintf("Delete %s with all records?", topicsText(present)))
+}
+
+func deleteTopic(ctx context.Context, call topicCall) error {
+	m, err := call.adm.Metadata(ctx, call.name)
+	if err != nil {
+		return err
+	}
+	return call.topics.Delete(ctx, call.name, m.Topics[call.name].ID) // the id is zero if the node does not know the topic yet
 }
 
 // CheckTemporaryTopic refuses to create a topic that delete.topic.enable=false would keep for ever.

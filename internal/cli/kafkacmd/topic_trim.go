@@ -39,7 +39,7 @@ func newTopicTrim() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trim NAME --before WHERE",
 		Short: "Delete a topic's oldest records",
-		Long:  "Permanently deletes the records before an offset or a time. The others keep their offsets.\nTyped at a terminal, it asks first.",
+		Long:  "Permanently deletes the records before an offset or a time. The others keep their offsets.\nIt asks first, and a script needs --yes.",
 		Example: `  raftsman topic trim orders --before @-7d
   raftsman topic trim orders --before 4200 --partition 3 --dry-run`,
 		Args: cmdutil.ExactArgs("NAME"), ValidArgsFunction: t.kafka.CompleteTopics,

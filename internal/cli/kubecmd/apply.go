@@ -29,7 +29,7 @@ func (p *pod) newApply() *cobra.Command {
 			if err := flags.check(); err != nil {
 				return err
 			}
-			apply, timeout := []string{"apply", "--file", args[0], "--prune=" + strconv.FormatBool(prune)}, p.startTimeout
+			apply, timeout := []string{"apply", "--file", args[0], "--yes", "--prune=" + strconv.FormatBool(prune)}, p.startTimeout
 			if acceptLoss {
 				apply = append(apply, "--accept-loss")
 			}

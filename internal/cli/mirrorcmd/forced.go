@@ -16,7 +16,7 @@ func (p *promotion) acceptLoss(cmd *cobra.Command, o outcome) (outcome, error) {
 	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { lossTable(w, o.Loss, shownRows) }); err != nil {
 		return o, err
 	}
-	if err := p.confirm.Confirm(cmd, fmt.Sprintf("Permanently stop copying %s of mirror %s?", output.Plural(o.Partitions-o.writable, "partition", "partitions"), p.name)); err != nil {
+	if err := p.confirm.ConfirmIfTyped(cmd, fmt.Sprintf("Permanently stop copying %s of mirror %s?", output.Plural(o.Partitions-o.writable, "partition", "partitions"), p.name)); err != nil {
 		return o, err
 	}
 	if _, now, err := p.look(cmd); err == nil { // a failover must not fail for this

@@ -40,8 +40,8 @@ then copies it again, which raftsman mirror status shows. Other partitions keep 
 raftsman produce --format json --keep-partitions reads the saved files. Stop the partitions'
 consumers first. If the command ends early, run it again.
 
-Exit codes: 0 emptied, or nothing has halted; 1 failed; 2 usage; 3 a partition was refused;
-4 not confirmed.`,
+Exit codes: 0 emptied, or nothing has halted; 1 failed; 2 usage; 3 a partition was refused,
+or a script lacks --yes; 4 not confirmed.`,
 		Example: `  raftsman mirror recopy west --save diverged
   raftsman mirror recopy west --topic orders --partition 3 --discard`,
 		Args: oneName, ValidArgsFunction: cobra.NoFileCompletions,

@@ -135,7 +135,7 @@ func (s *switching) driver(cmd *cobra.Command, name string) (*switchover.Driver,
 		Name: name, ReverseName: s.reverseName, Define: u.Apply,
 		Accept: func(lost report.Loss) error { return s.accept.check(cmd, lost) },
 		Approve: func(topics []string) error {
-			return s.confirm.Confirm(cmd, fmt.Sprintf("Stop writes to %s at the source of mirror %s?", output.Plural(len(topics), "topic", "topics"), name))
+			return s.confirm.ConfirmIfTyped(cmd, fmt.Sprintf("Stop writes to %s at the source of mirror %s?", output.Plural(len(topics), "topic", "topics"), name))
 		},
 	}, nil
 }

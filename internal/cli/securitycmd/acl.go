@@ -20,6 +20,8 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
+var errNoMatch = exitcode.Refusef("no ACL matches, so none was deleted; raftsman acl list shows all")
+
 // NewACL returns raftsman acl.
 func NewACL() *cobra.Command {
 	var (
@@ -35,12 +37,17 @@ func NewACL() *cobra.Command {
 		if f.selectsAll() != all {
 			return nil, exitcode.Invalid(errors.New("say which ACLs to delete, or give only --all"))
 		}
-		if confirm.Wanted(remove) {
+		if !confirm.Given() {
 			acls, err := listACLs(ctx, client, f)
-			if err == nil && len(acls) > 0 {
-				err = cmdutil.Ask(remove, fmt.Sprintf("Delete %s? (raftsman acl list shows them)", output.Plural(len(acls), "ACL", "ACLs")))
+			switch {
+			case err != nil:
+				return nil, err
+			case len(acls) == 0 && all:
+				return nil, nil
+			case len(acls) == 0:
+				return nil, errNoMatch
 			}
-			if err != nil {
+			if err := confirm.Confirm(remove, fmt.Sprintf("Delete %s, which raftsman acl list shows?", output.Plural(len(acls), "ACL", "ACLs"))); err != nil {
 				return nil, err
 			}
 		}
@@ -160,7 +167,7 @@ func deleteACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []au
 		}
 	}
 	if len(acls) == 0 && !f.selectsAll() {
-		return nil, exitcode.Refusef("no ACL matches, so none was deleted; raftsman acl list shows all")
+		return nil, errNoMatch
 	}
 	return acls, nil
 }

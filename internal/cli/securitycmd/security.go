@@ -36,7 +36,7 @@ gateways, and run raftsman security retire-ca.`,
 		}),
 		newStep(enroll.PathRetire, &cobra.Command{
 			Use: "retire-ca", Short: "Stop trusting the previous CA",
-			Long:    "Ends a rotation. Certificates of the previous CA are refused from then on, their connections are\nclosed, and clients that trust only that CA can no longer connect.",
+			Long:    "Ends a rotation. Certificates of the previous CA are refused from then on, their connections are\nclosed, and clients that trust only that CA can no longer connect. The command asks first, and a\nscript needs --yes.",
 			Example: "  raftsman security retire-ca",
 		}))
 }
@@ -152,11 +152,12 @@ func newStep(path string, cmd *cobra.Command) *cobra.Command {
 		format  output.Format
 		step    enroll.Step
 		timeout time.Duration
+		confirm cmdutil.Confirmation
 	)
 	cmd.Args = cmdutil.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if path == enroll.PathRetire && !step.Force {
-			if err := checkOwnTrust(cmd, &to); err != nil {
+		if path == enroll.PathRetire {
+			if err := confirmRetirement(cmd, &to, &confirm, step.Force); err != nil {
 				return err
 			}
 		}
@@ -169,6 +170,9 @@ func newStep(path string, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		return output.Render(cmd, format, status, func(w io.Writer) { statusTable(w, status) })
+	}
+	if path == enroll.PathRetire {
+		confirm.Bind(cmd)
 	}
 	cmd.Flags().BoolVar(&step.Force, "force", false, "go on although nodes are down or behind; they may need a join token afterwards")
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for all nodes")
@@ -201,12 +205,19 @@ func awaitGeneration(cmd *cobra.Command, to *cmdutil.HTTPFlags, status enroll.St
 	}
 }
 
-// checkOwnTrust keeps operators from locking themselves out.
-func checkOwnTrust(cmd *cobra.Command, to *cmdutil.HTTPFlags) error {
+func confirmRetirement(cmd *cobra.Command, to *cmdutil.HTTPFlags, confirm *cmdutil.Confirmation, force bool) error {
 	var status enroll.Status
 	if err := to.GetJSON(cmd, enroll.PathStatus, &status); err != nil {
 		return err
 	}
+	if err := checkOwnTrust(cmd, status); err != nil && !force {
+		return err
+	}
+	return confirm.Confirm(cmd, "Permanently invalidate all certificates of the previous CA, and close their connections?")
+}
+
+// checkOwnTrust keeps operators from locking themselves out.
+func checkOwnTrust(cmd *cobra.Command, status enroll.Status) error {
 	p, _ := cmdutil.Profile(cmd.Context()) // it has just been used
 	text, _ := os.ReadFile(p.CA)
 	cas, _ := pki.ParseCertificates(text)

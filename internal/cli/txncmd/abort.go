@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // aborted is the result of raftsman txn abort.
@@ -31,12 +34,14 @@ func newAbort() *cobra.Command {
 		format   output.Format
 		topic    string
 		producer int64
+		confirm  cmdutil.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "abort {ID | --topic TOPIC --producer N}",
 		Short: "Abort an open transaction",
 		Long: `Aborts the open transaction of a transactional id in all its partitions, and fences its
-producer, which must then be restarted. A commit that arrives first is not undone.
+producer, which must then be restarted. A commit that arrives first is not undone. The command
+asks first, and a script needs --yes.
 
 A transaction that raftsman txn list --topic shows without an id has lost its coordinator's
 state. Abort it with --topic and --producer.`,
@@ -46,6 +51,22 @@ state. Abort it with --topic and --producer.`,
 			byID := len(args) == 1 && topic == "" && producer < 0
 			if !byID && (len(args) > 0 || topic == "" || producer < 0) {
 				return exitcode.Invalid(errors.New("give one transactional id, or both --topic and --producer"))
+			}
+			if !confirm.Given() {
+				var open aborted
+				err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
+					open, err = findOpen(ctx, adm, args, topic, producer)
+					return err
+				})
+				if err != nil {
+					return err
+				}
+				if len(open.Partitions) == 0 {
+					return output.Render(cmd, format, open, open.table)
+				}
+				if err := confirm.Confirm(cmd, open.question()); err != nil {
+					return err
+				}
 			}
 			return kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {
 				var a aborted
@@ -64,6 +85,7 @@ state. Abort it with --topic and --producer.`,
 	cmd.Flags().StringVar(&topic, "topic", "", "the topic in which a transaction without an id is open")
 	cmd.Flags().Int64Var(&producer, "producer", -1, "the producer id of that transaction")
 	cmdutil.CompleteFlag(cmd, "topic", kafka.CompleteTopics)
+	confirm.Bind(cmd)
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
@@ -80,6 +102,25 @@ func (a aborted) table(w io.Writer) {
 	}
 }
 
+func (a aborted) question() string {
+	topics := strings.Join(slices.Sorted(maps.Keys(a.Partitions)), ", ")
+	return fmt.Sprintf("Abort the transaction of producer %d, and discard its records and offsets in %s?", a.Producer, textio.Printable(topics))
+}
+
+// findOpen returns what the command would abort: by the id in args, or else by topic and producer.
+func findOpen(ctx context.Context, adm *kadm.Client, args []string, topic string, producer int64) (aborted, error) {
+	if len(args) == 1 {
+		t, err := clientutil.DescribeTransaction(ctx, adm, args[0])
+		return aborted{ID: args[0], Producer: t.Producer, Partitions: t.Partitions}, err
+	}
+	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
+	open, err := findOrphan(ctx, adm, topic, producer)
+	for _, o := range open {
+		a.Partitions[topic] = append(a.Partitions[topic], o.Partition)
+	}
+	return a, err
+}
+
 func abortID(ctx context.Context, client *kgo.Client, id string) (aborted, error) {
 	t, err := clientutil.AbortTransaction(ctx, client, id)
 	if errors.Is(err, clientutil.ErrDecided) {
@@ -88,18 +129,27 @@ func abortID(ctx context.Context, client *kgo.Client, id string) (aborted, error
 	return aborted{ID: id, Producer: t.Producer, Partitions: t.Partitions}, err
 }
 
-func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) (aborted, error) {
-	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
+// findOrphan returns a producer's open transactions in a topic, and fails if anything else may still end them.
+func findOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) ([]openTransaction, error) {
 	open, err := openIn(ctx, adm, topic)
 	if err != nil {
-		return a, err
+		return nil, err
 	}
 	open = slices.DeleteFunc(open, func(o openTransaction) bool { return o.Producer != producer })
 	if slices.ContainsFunc(open, func(o openTransaction) bool { return o.Mirrored }) {
-		return a, exitcode.With(exitcode.Refused, fmt.Errorf("topic %q is mirrored, so the transaction ends when its marker is copied: check raftsman mirror status, or abort it at the source", topic))
+		return nil, exitcode.With(exitcode.Refused, fmt.Errorf("topic %q is mirrored, so the transaction ends when its marker is copied: check raftsman mirror status, or abort it at the source", topic))
 	}
 	if i := slices.IndexFunc(open, func(o openTransaction) bool { return o.ID != nil }); i >= 0 {
-		return a, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction belongs to the id %q, and could still commit elsewhere: abort it by that id", *open[i].ID))
+		return nil, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction belongs to the id %q, and could still commit elsewhere: abort it by that id", *open[i].ID))
+	}
+	return open, nil
+}
+
+func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) (aborted, error) {
+	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
+	open, err := findOrphan(ctx, adm, topic, producer)
+	if err != nil {
+		return a, err
 	}
 	for _, o := range open {
 		written, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: producer, ProducerEpoch: o.Epoch, CoordinatorEpoch: -1, Topics: kadm.TopicsSet{topic: {o.Partition: {}}}})

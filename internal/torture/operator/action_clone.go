@@ -25,7 +25,7 @@ func (o *operator) startClone(ctx context.Context) error {
 		return err
 	}
 	deletion := fmt.Sprintf(pick(o.rnd, []string{
-		"topic delete %s --if-exists",
+		"topic delete %s --yes --if-exists",
 		"topic alter %s -c retention.ms=1",
 		"topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true",
 	}), t.name)

@@ -44,7 +44,7 @@ func (o *operator) loseMajority(ctx context.Context) error {
 	if err := o.inspect(ctx); err != nil {
 		return err
 	}
-	return violates(operationsEnd, errors.Join(o.command(ctx, "node decommission %d", nodes[1].ID()), o.command(ctx, "node decommission %d", nodes[2].ID())))
+	return violates(operationsEnd, errors.Join(o.command(ctx, "node decommission %d --yes", nodes[1].ID()), o.command(ctx, "node decommission %d --yes", nodes[2].ID())))
 }
 
 // noteSurvivors raises t.survived to what the voters on some running nodes report as committed.
@@ -107,7 +107,7 @@ func (o *operator) recoverPartitions(ctx context.Context) error {
 		}
 		var first error
 		if !slices.ContainsFunc(attempts, func(destroyed string) bool {
-			failed := o.command(ctx, "partition recover %s --yes-i-know-data-may-be-lost --destroyed %s", p.TP(), destroyed)
+			failed := o.command(ctx, "partition recover %s --yes-i-know-data-may-be-lost --accept-loss --destroyed %s", p.TP(), destroyed)
 			first = cmp.Or(first, failed)
 			return failed == nil
 		}) {

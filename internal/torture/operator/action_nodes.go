@@ -74,7 +74,7 @@ func (o *operator) decommissionNode(ctx context.Context) error {
 	if err := o.startReplacements(ctx, 1); err != nil {
 		return err
 	}
-	if err := o.command(ctx, "node decommission %d", n.ID()); err != nil {
+	if err := o.command(ctx, "node decommission %d --yes", n.ID()); err != nil {
 		return violates(operationsEnd, err)
 	}
 	defer o.Remove(n)

@@ -48,13 +48,13 @@ func (o *operator) overtakeBackup(ctx context.Context) (err error) {
 	} else {
 		o.Record("backup with gaps", "", nil)
 	}
-	_, pruned := o.Command(ctx, "backup", "prune", dir, "--keep-last", "1")
-	_, verified := o.Command(ctx, "backup", "verify", dir, "--id", whole.ID, "--require-whole")
+	_, pruned := o.Command(ctx, "backup", "prune", dir, "--keep-last", "1", "--yes")
+	_, verified := o.Command(ctx, "backup", "verify", dir, "--id", whole.ID)
 	return cmp.Or(pruned, violates(successIsWhole, verified), o.restoreReported(ctx, dir, t, overtaken))
 }
 
 func (o *operator) slowBackup(ctx context.Context, dir string, t *topic) (r backupReport, err error) {
-	out, err := o.runAt(ctx, o.Site, "backup", "create", dir, t.name, "--no-groups", "--rate", "300000", "-o", "json")
+	out, err := o.runAt(ctx, o.Site, "backup", "create", dir, t.name, "--no-groups", "--rate", "300000", "--accept-loss", "-o", "json")
 	err = cmp.Or(err, json.Unmarshal(out, &r))
 	return r, err
 }

@@ -83,7 +83,7 @@ func (o *operator) restoreSchemas(ctx context.Context) (err error) {
 }
 
 func (o *operator) deleteSchemas(ctx context.Context) error {
-	return errors.Join(o.command(ctx, "topic config set %s %s=false", config.SchemasTopic, config.DeletionProtection), o.command(ctx, "topic delete %s", config.SchemasTopic))
+	return errors.Join(o.command(ctx, "topic config set %s %s=false", config.SchemasTopic, config.DeletionProtection), o.command(ctx, "topic delete %s --yes", config.SchemasTopic))
 }
 
 func (o *operator) verifySchemas(ctx context.Context, lost func(era int) bool) error {

@@ -46,7 +46,7 @@ func (o *operator) deleteTopic(ctx context.Context) error {
 func (o *operator) request(ctx context.Context, t *topic) (err error) {
 	switch {
 	case t.deleting:
-		if err = o.command(ctx, "topic delete %s --if-exists", t.name); err == nil {
+		if err = o.command(ctx, "topic delete %s --yes --if-exists", t.name); err == nil {
 			delete(o.ledger.topics, t.name)
 			o.ledger.deleted = append(o.ledger.deleted, t.mark)
 		}

@@ -70,7 +70,7 @@ func (t *trials) applyFile(ctx context.Context) (string, error) {
 		return "", err
 	}
 	t.logf("the file has %s", text)
-	line := "apply --prune --prune-prefix kept- -f " + file
+	line := "apply --prune --yes --prune-prefix kept- -f " + file
 	preview, err := t.previewed(ctx, t.primary, line)
 	return preview, cmp.Or(err, violates(requestsHold, t.must(ctx, t.standby, line+" --skip-mirrored")))
 }

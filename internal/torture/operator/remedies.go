@@ -66,7 +66,7 @@ func (o *operator) follow(ctx context.Context, f health.Finding, state health.Se
 		return o.recoverPartitions(ctx)
 	case says("node decommission") && state != health.Broken:
 		for _, n := range lost {
-			err = errors.Join(err, o.command(ctx, "node decommission %d --no-wait", n))
+			err = errors.Join(err, o.command(ctx, "node decommission %d --yes --no-wait", n))
 		}
 	}
 	return err

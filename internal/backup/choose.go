@@ -1,0 +1,200 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Wanted is what somebody who names no backup is about to restore.
+type Wanted struct {
+	// Topics are names or patterns; none is all.
+	Topics   []string
+	NoGroups bool
+	// Security asks for the security state instead of topics and groups.
+	Security bool
+}
+
+// DoubtError says why the newest backup may not be the one that is wanted.
+type DoubtError struct {
+	Newest string
+	// Doubts each name another backup, or say what the newest lacks.
+	Doubts []string
+}
+
+func (e *DoubtError) Error() string {
+	const most = 10
+	lines := []string{"nothing was restored, because the newest backup may not be the right one:"}
+	for _, doubt := range e.Doubts[:min(len(e.Doubts), most)] {
+		lines = append(lines, "  "+doubt)
+	}
+	lines = append(lines, fmt.Sprintf("choose one from raftsman backup list; --id %s restores the newest as it is", e.Newest))
+	return strings.Join(lines, "\n")
+}
+
+// Choose returns the id of the newest complete backup. It returns a DoubtError instead if that backup lacks
+// something wanted, or if an older one may be the better source.
+func Choose(ctx context.Context, place Place, want Wanted) (id string, err error) {
+	newest, err := Find(ctx, place, "")
+	if err != nil {
+		return "", err
+	}
+	all, err := Describe(ctx, place)
+	if err != nil {
+		return "", err
+	}
+	var older []*Manifest
+	var doubts []string
+	for _, l := range slices.Backward(all) {
+		switch {
+		case !l.Complete || l.ID > newest.ID:
+		case l.Manifest == nil && len(newest.Selection) > 0:
+			doubts = append(doubts, fmt.Sprintf("--id %s may have other topics, and cannot be read: %v", l.ID, l.Err))
+		case l.Manifest == nil:
+		case l.ID == newest.ID:
+			newest.Corrupt = l.Manifest.Corrupt
+		default:
+			older = append(older, l.Manifest)
+		}
+	}
+	doubts = append(doubts, want.doubts(&newest, older)...)
+	if len(doubts) > 0 {
+		return "", &DoubtError{Newest: newest.ID, Doubts: doubts}
+	}
+	return newest.ID, nil
+}
+
+// Latest returns the id of the newest complete backup of each cluster and kind, newest first.
+// It skips manifests that cannot be read.
+func Latest(ctx context.Context, place Place) (ids []string, err error) {
+	all, err := Describe(ctx, place)
+	var complete []*Manifest
+	for _, l := range slices.Backward(all) {
+		if l.Complete && l.Manifest != nil {
+			complete = append(complete, l.Manifest)
+		}
+	}
+	for _, m := range firstOfEachSeries(complete) {
+		ids = append(ids, m.ID)
+	}
+	return ids, err
+}
+
+// series is the same for backups that replace each other: those of one cluster and kind.
+func (m *Manifest) series() string {
+	return fmt.Sprintf("%q %q %t %t", m.ClusterID, slices.Sorted(slices.Values(m.Selection)), m.NoGroups, m.Security != nil)
+}
+
+func firstOfEachSeries(backups []*Manifest) (first []*Manifest) {
+	seen := make(map[string]bool)
+	for _, m := range backups {
+		if series := m.series(); !seen[series] {
+			seen[series] = true
+			first = append(first, m)
+		}
+	}
+	return first
+}
+
+// doubts compares the newest backup with the older ones, which are sorted newest first.
+func (w Wanted) doubts(newest *Manifest, older []*Manifest) (doubts []string) {
+	if lacking := w.lackingIn(newest); len(lacking) > 0 {
+		doubts = append(doubts, "it lacks records of "+someOf(lacking))
+		isWhole := func(m *Manifest) bool { return m.series() == newest.series() && len(w.lackingIn(m)) == 0 }
+		if i := slices.IndexFunc(older, isWhole); i >= 0 {
+			doubts = append(doubts, fmt.Sprintf("--id %s is older, and whole", older[i].ID))
+		}
+	}
+	for _, other := range firstOfEachSeries(older) {
+		if advantage := w.advantage(other, newest); advantage != "" {
+			doubts = append(doubts, fmt.Sprintf("--id %s %s", other.ID, advantage))
+		}
+	}
+	return doubts
+}
+
+// lackingIn returns the wanted topics of which a backup is known to lack records.
+func (w Wanted) lackingIn(m *Manifest) []string {
+	if w.Security {
+		return nil
+	}
+	topics := slices.Concat(m.LeftOut, m.Deleted)
+	for _, p := range m.Missing {
+		topics = append(topics, p.Topic)
+	}
+	for _, g := range slices.Concat(m.Gaps, m.Unrepaired, m.Corrupt) {
+		topics = append(topics, g.Topic)
+	}
+	topics = slices.DeleteFunc(topics, func(name string) bool {
+		hasOffsets := name == offsetsTopic && !w.NoGroups
+		return !hasOffsets && !anySelects(w.Topics, name)
+	})
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// advantage says what an older backup has that is wanted, and that the newest may lack. It is empty if there is nothing.
+func (w Wanted) advantage(older, newest *Manifest) string {
+	sameCluster := older.ClusterID == newest.ClusterID
+	if w.Security {
+		if older.Security == nil || sameCluster && newest.Security != nil {
+			return ""
+		}
+		return "has the security state of cluster " + older.ClusterID
+	}
+	had, has := w.ends(older), w.ends(newest)
+	if !sameCluster && len(had) > 0 {
+		return fmt.Sprintf("is of cluster %s, and the newest of cluster %s", older.ClusterID, newest.ClusterID)
+	}
+	var absent, shorter []string
+	for name, end := range had {
+		now, present := has[name]
+		// A topic that the cluster has deleted is not missed, unless it is asked for or nothing else is left.
+		missed := !anySelects(newest.Selection, name) || len(w.Topics) > 0 || len(has) == 0
+		if !present && missed {
+			absent = append(absent, name)
+		}
+		if present && now < end {
+			shorter = append(shorter, name)
+		}
+	}
+	switch {
+	case len(absent) > 0:
+		return "also has " + someOf(absent)
+	case len(shorter) > 0:
+		return "has higher offsets of " + someOf(shorter) + ", from before a deletion or a recovery"
+	case len(had) > 0 && newest.NoGroups && !w.NoGroups && len(older.Groups) > 0:
+		return "also has group offsets"
+	}
+	return ""
+}
+
+// ends returns the sum of the partitions' end offsets for each wanted topic.
+func (w Wanted) ends(m *Manifest) map[string]int64 {
+	ends := make(map[string]int64)
+	for _, t := range m.Topics {
+		if !anySelects(w.Topics, t.Name) {
+			continue
+		}
+		for _, p := range t.Partitions {
+			ends[t.Name] += p.End
+		}
+	}
+	return ends
+}
+
+// anySelects reports whether one of the patterns matches a topic. No patterns select all.
+func anySelects(patterns []string, topic string) bool {
+	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(pattern string) bool { return selects(pattern, topic) })
+}
+
+// someOf names the first few topics.
+func someOf(topics []string) string {
+	const most = 5
+	slices.Sort(topics)
+	if len(topics) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(topics[:most], ", "), len(topics)-most)
+	}
+	return strings.Join(topics, ", ")
+}
