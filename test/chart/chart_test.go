@@ -116,6 +116,8 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"storage.size=20GB":          "size",
 		"etcd.endpoints={etcd:2379}": "endpoints",
 		"etcd.caSecret=ca":           "set etcd.endpoints",
+		"etcd.insecure=true":         "set etcd.endpoints",
+		"config.insecure-etcd=true":  "the chart controls this flag",
 		"config.log.level=debug":     "log",
 		"config.node-id=7":           "the chart controls this flag",
 		"gateway.enabled=true":       "gateway.host is empty",
@@ -129,6 +131,9 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"prometheus.podMonitor.enabled=true":                       "also set prometheus.enabled",
 		"etcd.endpoints={http://etcd:2379},etcd.user=a":            "etcd.passwordSecret",
 		"gateway.enabled=true,gateway.host=a,tls.existingSecret=b": "set gateway.tlsSecret",
+
+		"etcd.endpoints={http://etcd:2379}":                   "etcd.insecure=true",
+		"etcd.endpoints={https://etcd:2379},etcd.caSecret=ca": "etcd.insecure=true",
 
 		"mirrors.credentialsSecret=a,config.mirror-credentials-dir=/b": "remove one of them",
 
@@ -322,4 +327,24 @@ func TestApplyChangesOnlyItsOwnResources(t *testing.T) {
 			t.Errorf("no resource has %q", want)
 		}
 	}
+}
+
+func TestEachRiskNeedsItsValue(t *testing.T) {
+	f := func(id, risk, set string) {
+		t.Helper()
+		text := func(args ...string) string {
+			args = append(args, "--is-upgrade", "--values=testdata/apply.yaml", "--values=testdata/external-etcd.yaml")
+			return fmt.Sprint(render(t, "raftsman", args...)[id])
+		}
+		if strings.Contains(text(), risk) {
+			t.Errorf("%s has %s by default", id, risk)
+		}
+		if !strings.Contains(text("--set="+set), risk) {
+			t.Errorf("%s lacks %s with %s", id, risk, set)
+		}
+	}
+	f("StatefulSet/raftsman", "preferredDuringScheduling", "antiAffinity=preferred")
+	f("StatefulSet/raftsman", "--insecure-etcd", "etcd.insecure=true")
+	f("Job/raftsman-apply", "--accept-loss", "acceptLoss=true")
+	wantTexts(t, render(t, "raftsman"), map[string][]string{"StatefulSet/raftsman": {"podAntiAffinity:map[requiredDuringScheduling"}})
 }

@@ -18,7 +18,7 @@ import (
 func TestApplication(t *testing.T) {
 	r := newRelease(t)
 	r.kubectl("create", "secret", "generic", "billing-login", "--from-literal=password=first")
-	r.helm("install", releaseName, chart, imageValues, "--values=../chart/testdata/apply.yaml")
+	r.helm("install", releaseName, chart, localValues, "--values=../chart/testdata/apply.yaml")
 	r.connect()
 	r.checkRegistry()
 	before := r.podIDs()
@@ -47,8 +47,18 @@ func TestApplication(t *testing.T) {
 	upgrade(true, "set user billing", "--reuse-values")
 	expect.That(produce("first"), produce("second")).Is(t, kerr.SaslAuthenticationFailed, nil)
 
+	upgrade(false, "share the host", "--reuse-values", "--set=antiAffinity=required")
+	upgrade(false, "with an empty cluster", "--reuse-values", "--set=fullnameOverride=other")
+
+	retention := func(ms string) string {
+		return `--set-json=apply.topics=[{"name": "orders", "config": {"retention.ms": ` + ms + `}}]`
+	}
+	upgrade(false, "accept-loss", "--reuse-values", retention("90"))
+	upgrade(true, "orders", "--reuse-values", retention("90"), "--set=acceptLoss=true")
+	upgrade(false, "acceptLoss is left", "--reuse-values", retention("80"))
+
 	setSecret(releaseName, "admin-password", "changed")
 	upgrade(false, "refuses the admin-password in the Secret", "--reuse-values")
-	upgrade(true, "refuses the admin-password in the Secret", imageValues)
+	upgrade(true, "refuses the admin-password in the Secret", localValues)
 	r.requireReplaced(before, 0)
 }

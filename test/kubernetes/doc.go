@@ -10,7 +10,7 @@
 //	Deletion      Delete all pods, and then pod 0 with its claim.
 //	Scaling       Scale to 5, 3 and 5 nodes.
 //	Reinstall     Uninstall, and install over the volumes.
-//	Application   Add a topic and a user, and change Secrets.
+//	Application   Add a topic and a user, change Secrets, and try upgrades that must be refused.
 //	Outside       Reach each pod through a NodePort.
 //
 // Idempotent producers write throughout. After each step, every record must be read once and in order, the cluster id

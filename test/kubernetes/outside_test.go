@@ -17,7 +17,7 @@ import (
 // TestOutside has a producer that can reach only the node ports, and no address inside Kubernetes.
 func TestOutside(t *testing.T) {
 	r := newRelease(t)
-	r.helm("install", releaseName, chart, imageValues, "--wait",
+	r.helm("install", releaseName, chart, localValues, "--wait",
 		"--set=listeners.outside.port=9094,listeners.outside.service.type=NodePort,listeners.outside.service.firstNodePort=31000")
 	r.connect()
 	var addrs []string

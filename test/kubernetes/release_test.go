@@ -21,7 +21,7 @@ import (
 const (
 	chart       = "../../deploy/helm/raftsman"
 	releaseName = "raftsman"
-	imageValues = "--set=image.repository=localhost/raftsman,image.tag=old"
+	localValues = "--set=image.repository=localhost/raftsman,image.tag=old,antiAffinity=preferred"
 	timeout     = 5 * time.Minute // of each command and each wait
 )
 
@@ -63,7 +63,7 @@ func newRelease(t *testing.T) *release {
 func install(t *testing.T) *release {
 	r := newRelease(t)
 	began := time.Now()
-	r.helm("install", releaseName, chart, imageValues, "--wait")
+	r.helm("install", releaseName, chart, localValues, "--wait")
 	t.Logf("helm install took %v", time.Since(began).Round(time.Second))
 	r.chartTest()
 	r.connect()

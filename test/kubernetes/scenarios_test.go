@@ -61,7 +61,7 @@ func TestReinstall(t *testing.T) {
 	r.step("uninstalling and reinstalling", func() {
 		r.helm("uninstall", releaseName)
 		r.kubectl("wait", "--for=delete", "--timeout="+timeout.String(), "pod", podName(0), podName(1), podName(2))
-		r.helm("install", releaseName, chart, imageValues, "--wait")
+		r.helm("install", releaseName, chart, localValues, "--wait")
 	})
 }
 
@@ -69,7 +69,7 @@ func TestReinstall(t *testing.T) {
 func TestTemplate(t *testing.T) {
 	r := newRelease(t)
 	apply := func(selection string) string {
-		out, err := r.run(r.helm("template", releaseName, chart, imageValues, selection), "kubectl", "apply", "-f-", "-oname")
+		out, err := r.run(r.helm("template", releaseName, chart, localValues, selection), "kubectl", "apply", "-f-", "-oname")
 		r.must(err)
 		return strings.TrimSpace(out)
 	}

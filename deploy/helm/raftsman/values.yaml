@@ -16,6 +16,8 @@ config: {}
 # A user's password-file is SECRET/KEY. Each installation and upgrade applies them, but no rollback.
 apply: {}
 applyPrune: false # as `raftsman apply --prune`
+# The Job fails rather than delete records that exist, and says how many. Set this for the one upgrade that may.
+acceptLoss: false
 
 # The volume of each node. Kubernetes refuses changes after the installation.
 storage:
@@ -54,13 +56,15 @@ tls:
   # POD.key for each pod. Choose before the installation.
   existingSecret: ""
 
-# Your own etcd instead of the embedded one. Choose before the installation.
+# Your own etcd instead of the embedded one. Choose before the installation. It must require a
+# certificate or a login.
 etcd:
   endpoints: [] # such as https://etcd-0.etcd:2379
   caSecret: "" # a Secret with ca.crt
   clientCertSecret: "" # a Secret with tls.crt and tls.key
   user: ""
   passwordSecret: "" # a Secret with the key password
+  insecure: false # accept an etcd that serves anybody, although a write to it can grant any right
 
 # Further Kafka listeners, by a name of up to 15 characters. Each has:
 #   port: where the pods listen.
@@ -103,8 +107,9 @@ prometheus:
     enabled: false
     labels: {}
 
-# "required" never puts two nodes on one host. Use it in production.
-antiAffinity: preferred
+# "required" gives each node a host of its own, and a pod that finds none stays Pending. "preferred"
+# lets nodes share a host, as in a test cluster of one machine, whose loss can then lose records.
+antiAffinity: required
 
 # The pause after each pod of a rolling update. Keep it above the time for which DNS is cached.
 minReadySeconds: 45

@@ -1,7 +1,6 @@
 replicas: 5
 image: {tag: 20260101, pullSecrets: [registry]}
 storage: {size: 1Ti, className: fast}
-antiAffinity: required
 racks: {enabled: true}
 nodeSelector: {pool: storage}
 tolerations: [{key: storage, operator: Exists}]

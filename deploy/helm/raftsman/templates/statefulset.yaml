@@ -170,6 +170,9 @@ spec:
 {{- with .Values.etcd.endpoints }}
 - {{ print "--etcd-endpoints=" (join "," .) | quote }}
 {{- end }}
+{{- if .Values.etcd.insecure }}
+- --insecure-etcd
+{{- end }}
 {{- if .Values.etcd.caSecret }}
 - --etcd-cacert=/etc/raftsman/etcd/ca.crt
 {{- end }}

@@ -6,11 +6,15 @@
 {{- if and .gateway.enabled .tls.existingSecret (not .gateway.tlsSecret) }}
 {{- fail "with tls.existingSecret the cluster issues no certificates: set gateway.tlsSecret" }}
 {{- end }}
-{{- if and (not .etcd.endpoints) (or .etcd.caSecret .etcd.clientCertSecret .etcd.user) }}
+{{- if and (not .etcd.endpoints) (or .etcd.caSecret .etcd.clientCertSecret .etcd.user .etcd.insecure) }}
 {{- fail "the values under etcd are for your own etcd: set etcd.endpoints, or remove them" }}
 {{- end }}
 {{- if ne (empty .etcd.user) (empty .etcd.passwordSecret) }}
 {{- fail "set etcd.user and etcd.passwordSecret together" }}
+{{- end }}
+{{- $hasEtcdLogin := or .etcd.clientCertSecret .etcd.user (pick (.config | default dict) "etcd-cert" "etcd-user") }}
+{{- if and .etcd.endpoints (not $hasEtcdLogin) (not .etcd.insecure) }}
+{{- fail "an etcd that takes no certificate or login lets anybody grant any right: set etcd.clientCertSecret or etcd.user, or accept that with etcd.insecure=true" }}
 {{- end }}
 {{- if and .prometheus.podMonitor.enabled (not .prometheus.enabled) }}
 {{- fail "the PodMonitor scrapes without a login: also set prometheus.enabled" }}
@@ -69,8 +73,8 @@
 {{- end }}
 {{- end }}
 
-{{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
-  "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
+{{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "data-dir-shared" "discover"
+  "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "insecure-etcd" "join" "join-secret-file" "join-token"
   "join-token-file" "kafka-addr" "kafka-advertise" "node-id" "node-ordinal" "peer-addr" "peer-advertise"
   "s3-addressing" "s3-endpoint" "s3-region" "s3-sse" "s3-sse-key"
   "secure" "seeds" "tiered-storage" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
