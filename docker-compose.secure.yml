@@ -1,6 +1,6 @@
-# Three secured nodes with embedded etcd, and a gateway. deploy/secure.sh starts them and writes
-# client settings for this host. For docker-compose 1.29 and Compose v2.
-# See docs/operations/compose.md.
+# Three secured nodes with embedded etcd, and a gateway; with --profile five also node-4 and node-5.
+# deploy/secure.sh starts them and writes client settings for this host.
+# For docker-compose 1.29 and Compose v2. See docs/operations/compose.md.
 
 x-confined: &confined
   image: ${RAFTSMAN_IMAGE:-raftsman:dev}
@@ -91,6 +91,32 @@ services:
     networks:
       default: {ipv4_address: "${SUBNET:-172.29.92}.13"}
 
+  node-4:
+    <<: *node
+    profiles: [five]
+    hostname: node-4
+    command:
+      - serve
+      - --node-id=4
+      - --peer-addr=${SUBNET:-172.29.92}.14:7070
+    environment: *settings
+    volumes: ["node-4:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro", "gateway:/gateway:ro"]
+    networks:
+      default: {ipv4_address: "${SUBNET:-172.29.92}.14"}
+
+  node-5:
+    <<: *node
+    profiles: [five]
+    hostname: node-5
+    command:
+      - serve
+      - --node-id=5
+      - --peer-addr=${SUBNET:-172.29.92}.15:7070
+    environment: *settings
+    volumes: ["node-5:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro", "gateway:/gateway:ro"]
+    networks:
+      default: {ipv4_address: "${SUBNET:-172.29.92}.15"}
+
   gateway:
     <<: *confined
     restart: unless-stopped
@@ -132,5 +158,7 @@ volumes:
   node-1:
   node-2:
   node-3:
+  node-4:
+  node-5:
   client:
   gateway:

@@ -1,5 +1,8 @@
-# Three etcd members and three raftsman workers, each on its own volume, and a gateway;
-# with --profile monitoring also Prometheus and Grafana.
+# An insecure cluster: whoever reaches it, from this host or from its network, can read and delete
+# everything. docker-compose.secure.yml is a secured one.
+#
+# Three etcd members, three raftsman workers and a gateway; with --profile monitoring also
+# Prometheus and Grafana. `down` keeps the data, and `down -v` deletes it.
 # For docker-compose 1.29 and Compose v2. See docs/operations/compose.md.
 
 x-logging: &logging
@@ -81,7 +84,9 @@ services:
       AWS_SECRET_ACCESS_KEY: ${S3_SECRET_ACCESS_KEY:-}
     command:
       - serve
+      - --insecure
       - --data-dir=/var/lib/raftsman
+      - --data-dir-shared
       - --etcd-endpoints=http://etcd-1:2379,http://etcd-2:2379,http://etcd-3:2379
       - --kafka-addr=0.0.0.0:9092
       - --kafka-advertise=auto
@@ -90,9 +95,7 @@ services:
       - --http-addr=0.0.0.0:8080
       - --http-advertise=auto
       - --auto-create-topics
-    # An anonymous volume: each container has its own, with its node id in it,
-    # and keeps it when compose recreates the container.
-    volumes: ["/var/lib/raftsman"]
+    volumes: ["workers:/var/lib/raftsman"] # with a subdirectory for each node
     healthcheck:
       test: ["CMD", "/raftsman", "healthcheck"]
       interval: 10s
@@ -104,7 +107,7 @@ services:
       etcd-2: {condition: service_healthy}
       etcd-3: {condition: service_healthy}
     deploy:
-      replicas: 3
+      replicas: ${WORKERS:-3}
       resources:
         limits: {memory: "${WORKER_MEMORY:-2g}"}
 
@@ -118,6 +121,7 @@ services:
       GOMEMLIMIT: 900MiB
     command:
       - gateway
+      - --insecure
       - --etcd-endpoints=http://etcd-1:2379,http://etcd-2:2379,http://etcd-3:2379
       - --addr=0.0.0.0:9092
       - --advertise=127.0.0.1:${KAFKA_PORT:-9092}
@@ -174,6 +178,7 @@ volumes:
   etcd-1:
   etcd-2:
   etcd-3:
+  workers:
   gateway:
   prometheus:
   grafana:

@@ -6,11 +6,27 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 compose=(docker-compose)
 command -v docker-compose >/dev/null || compose=(docker compose)
-compose+=(-p "${COMPOSE_PROJECT_NAME:-raftsman-secure}" -f "$root/docker-compose.secure.yml")
-[ $# = 0 ] || exec "${compose[@]}" "$@"
+project=${COMPOSE_PROJECT_NAME:-raftsman-secure}
+compose+=(-p "$project" -f "$root/docker-compose.secure.yml")
+case ${1:-} in
+"") ;;
+down | stop | kill | rm | ps | logs) exec "${compose[@]}" --profile five "$@" ;;
+*) exec "${compose[@]}" "$@" ;;
+esac
 
 "${compose[@]}" up -d
 gateway=$("${compose[@]}" ps -q gateway)
+
+# The optional nodes run whenever their volumes hold data, so that no start leaves records out.
+image=$(docker inspect -f '{{.Image}}' "$gateway")
+for node in node-4 node-5; do
+	docker volume inspect "${project}_$node" >/dev/null 2>&1 || continue
+	reader=$(docker create --network none -v "${project}_$node:/data:ro" "$image")
+	identity=$(docker cp "$reader:/data/identity.json" - 2>/dev/null | wc -c) || true
+	docker rm -v "$reader" >/dev/null
+	[ "$identity" -eq 0 ] || "${compose[@]}" up -d --no-deps "$node"
+done
+
 deadline=$((SECONDS + 120))
 until docker exec "$gateway" /raftsman healthcheck >/dev/null 2>&1; do
 	if [ "$SECONDS" -ge "$deadline" ]; then

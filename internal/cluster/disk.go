@@ -118,6 +118,17 @@ func SavedAssignments(fsys vfs.FS, dir string) (map[TopicPartition]Assignment, e
 	return all, err
 }
 
+// SavedView returns the view in a data directory, of whichever cluster it is. Its Meta is nil if
+// none was saved. The directory's node may be running.
+func SavedView(fsys vfs.FS, dir string) (*View, error) {
+	p, _, err := readPicture(fsys, dir, Keys{})
+	if err != nil {
+		return nil, err
+	}
+	saved := testimony{pic: p}
+	return saved.view(Keys{base: p.base}), nil
+}
+
 // readViewFile reads view.json or a change file; ok is false when there is none. Zero keys match any cluster.
 func readViewFile(fsys vfs.FS, name string, keys Keys) (p picture, ok bool, err error) {
 	f, err := fsys.Open(name)

@@ -45,6 +45,9 @@ func (k Keys) Assignment(tp TopicPartition) string {
 	return fmt.Sprintf("%sassignments/%s/%d", k.base, tp.Topic, tp.Partition)
 }
 
+// Assignments is the prefix of all keys of Assignment.
+func (k Keys) Assignments() string { return k.base + "assignments/" }
+
 // RaftGroup is the key that has a raft group's placement.
 func (k Keys) RaftGroup(id RaftGroupID) string {
 	if id.IsShard() {

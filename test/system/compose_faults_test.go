@@ -19,11 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
-const (
-	faultPartitions   = 6
-	composeHTTP       = "19193" // where the gateway's HTTP is published
-	composePrometheus = "19194"
-)
+const faultPartitions = 6
 
 // impatient clients lose no time to a node that is silent: the address of a container
 // that is gone refuses no connection, and one that is paused answers no request.
@@ -99,10 +95,14 @@ func (c *composeCluster) strike(w composeContainer, fault string, meanwhile func
 		c.run(time.Minute, "nsenter", "-t", pid, "-n", "ip", "link", "set", "eth0", "down")
 		meanwhile()
 		c.run(time.Minute, "nsenter", "-t", pid, "-n", "ip", "link", "set", "eth0", "up")
-	case "recreated": // with an empty volume, as another node
+	case "recreated": // with an empty directory, as another node
 		before := c.nodes()
 		count := len(c.workers())
-		c.docker("rm", "-f", "-v", w.ID)
+		dir := c.dataDirOf(w)
+		c.docker("rm", "-f", w.ID)
+		if err := os.RemoveAll(dir); err != nil {
+			c.t.Fatal(err)
+		}
 		meanwhile()
 		c.compose("up", "-d", "--no-deps", "--scale", fmt.Sprintf("worker=%d", count), "worker")
 		c.waitHealthy(count + 4)
@@ -116,11 +116,22 @@ func (c *composeCluster) strike(w composeContainer, fault string, meanwhile func
 	}
 }
 
+// dataDirOf is where this host has the data directory of a worker.
+func (c *composeCluster) dataDirOf(w composeContainer) string {
+	c.t.Helper()
+	_, rest, found := strings.CutLast(c.try(time.Minute, "docker", "logs", w.ID), `msg="took a data directory" dir=/var/lib/raftsman/`)
+	if !found {
+		c.t.Fatalf("%s has not logged its data directory", w.Name)
+	}
+	volume := strings.TrimSpace(string(c.docker("volume", "inspect", "-f", "{{.Mountpoint}}", c.project+"_workers")))
+	return filepath.Join(volume, strings.Fields(rest)[0])
+}
+
 // strikeEtcd does the same to a member of etcd.
 func (c *composeCluster) strikeEtcd(name, fault string, meanwhile func()) {
 	c.t.Helper()
-	id := strings.TrimSpace(string(c.run(time.Minute, "docker-compose", "-p", composeProject, "ps", "-q", name)))
-	network := composeProject + "_default"
+	id := strings.TrimSpace(string(c.run(time.Minute, "docker-compose", "-p", c.project, "ps", "-q", name)))
+	network := c.project + "_default"
 	switch fault {
 	case "killed":
 		c.docker("kill", id)
@@ -140,17 +151,17 @@ func (c *composeCluster) strikeEtcd(name, fault string, meanwhile func()) {
 			other = "etcd-2"
 		}
 		c.compose("rm", "-sf", name)
-		c.docker("volume", "rm", composeProject+"_"+name)
+		c.docker("volume", "rm", c.project+"_"+name)
 		meanwhile()
 		member := ""
-		for line := range strings.Lines(string(c.run(time.Minute, "docker-compose", "-p", composeProject, "exec", "-T", other, "etcdctl", "member", "list"))) {
+		for line := range strings.Lines(string(c.run(time.Minute, "docker-compose", "-p", c.project, "exec", "-T", other, "etcdctl", "member", "list"))) {
 			if strings.Contains(line, ", "+name+",") {
 				member, _, _ = strings.Cut(line, ",")
 			}
 		}
 		c.compose("exec", "-T", other, "etcdctl", "member", "remove", member)
 		c.compose("exec", "-T", other, "etcdctl", "member", "add", name, "--peer-urls=http://"+name+":2380")
-		c.run(time.Minute, "env", "ETCD_CLUSTER_STATE=existing", "docker-compose", "-p", composeProject, "up", "-d", "--no-deps", name)
+		c.run(time.Minute, "env", "ETCD_CLUSTER_STATE=existing", "docker-compose", "-p", c.project, "up", "-d", "--no-deps", name)
 	default:
 		c.t.Fatalf("what is %q?", fault)
 	}
@@ -160,9 +171,7 @@ func (c *composeCluster) strikeEtcd(name, fault string, meanwhile func()) {
 func (c *composeCluster) shrink() {
 	c.t.Helper()
 	nodes := c.nodes()
-	var volumes []string                // Compose leaves them behind
 	for _, w := range c.workers()[3:] { // Compose removes those with the highest numbers
-		volumes = append(volumes, strings.TrimSpace(string(c.docker("inspect", "-f", "{{range .Mounts}}{{.Name}}{{end}}", w.ID))))
 		for id, peer := range nodes {
 			if peer == w.IP+":7070" {
 				c.decommission(id)
@@ -170,7 +179,6 @@ func (c *composeCluster) shrink() {
 		}
 	}
 	c.compose("up", "-d", "--no-deps", "--scale", "worker=3", "worker")
-	c.docker(append([]string{"volume", "rm"}, volumes...)...)
 	c.waitHealthy(7)
 	c.waitHealth()
 }
@@ -225,7 +233,7 @@ func (c *composeCluster) waitHealth() {
 func (c *composeCluster) waitEtcd() {
 	c.t.Helper()
 	waitFor(c.t, "three healthy members of etcd", time.Minute, func() bool {
-		_, err := c.output(time.Minute, "docker-compose", "-p", composeProject, "exec", "-T", "etcd-2", "etcdctl", "endpoint", "health", "--cluster")
+		_, err := c.output(time.Minute, "docker-compose", "-p", c.project, "exec", "-T", "etcd-2", "etcdctl", "endpoint", "health", "--cluster")
 		return err == nil
 	})
 }
@@ -242,7 +250,7 @@ func (c *composeCluster) prometheus(workers int) {
 		`up{job="raftsman"} == 1`: workers, `up{job="gateway"} == 1`: 1, `up{job="etcd"} == 1`: 3, `raftsman_ready == 1`: workers,
 	} {
 		waitFor(c.t, fmt.Sprintf("%d of %s", want, query), time.Minute, func() bool {
-			resp, err := http.Get("http://127.0.0.1:" + composePrometheus + "/api/v1/query?query=" + url.QueryEscape(query))
+			resp, err := http.Get("http://" + c.scrape + "/api/v1/query?query=" + url.QueryEscape(query))
 			if err != nil {
 				return false
 			}

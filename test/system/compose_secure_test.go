@@ -17,7 +17,8 @@ import (
 )
 
 // TestComposeSecure starts docker-compose.secure.yml by its one command, and uses the settings
-// that it writes. The cluster outlives its containers, and the loss of the first node's volume.
+// that it writes. The cluster outlives its containers, with three nodes and with five, and the
+// loss of the first node's volume.
 func TestComposeSecure(t *testing.T) {
 	t.Parallel()
 	const project, image = "raftsman-test-secure", "raftsman-test-secure:dev"
@@ -47,13 +48,14 @@ func TestComposeSecure(t *testing.T) {
 		return string(command(t, stdin, "kcat", append([]string{"-F", filepath.Join(client, "librdkafka.conf"), "-t", "lines", "-q"}, args...)...))
 	}
 	var written string
+	nodes := 3
 	works := func(when string) {
 		t.Helper()
-		waitFor(t, "three secured nodes and etcd members "+when, 2*time.Minute, func() bool {
+		waitFor(t, "all secured nodes and three etcd members "+when, 2*time.Minute, func() bool {
 			status, _ := admin("security", "status")
 			members, _ := tryRun(20*time.Second, "sh", "-c", `. "$0" && exec "$1" member list`, filepath.Join(client, "etcdctl.env"), harness.Binary(t, "etcdctl"))
 			_, unhealthy := admin("cluster", "health")
-			return strings.Count(status, "enforced") == 3 && strings.Count(members, ", started") == 3 && strings.Count(members, ", false") == 3 && unhealthy == nil
+			return strings.Count(status, "enforced") == nodes && strings.Count(members, ", started") == 3 && strings.Count(members, ", false") == 3 && unhealthy == nil
 		})
 		kcat(when+"\n", "-P")
 		if written += when + "\n"; kcat("", "-C", "-e") != written {
@@ -92,4 +94,36 @@ func TestComposeSecure(t *testing.T) {
 	secure("down", "-t", "0")
 	secure()
 	works("in new containers")
+
+	secure("up", "-d", "node-4", "node-5")
+	nodes = 5
+	works("with five nodes")
+	if _, err := admin("topic", "create", "spread", "--partitions", "10", "--replication-factor", "1"); err != nil {
+		t.Fatal(err)
+	}
+	spread := spreadTopic{t: t, name: "spread", kcat: []string{"-F", filepath.Join(client, "librdkafka.conf")}}
+	spread.write()
+	secure("down", "-t", "0")
+	secure()
+	works("with five nodes in new containers")
+	spread.check()
+
+	for _, host := range []string{"11", "12", "13", "14", "15", "20"} {
+		servesNoStranger(t, "10.199.92."+host, p.CA)
+	}
+}
+
+// servesNoStranger tries the ports of a container without a login, with and without TLS.
+func servesNoStranger(t *testing.T, host, ca string) {
+	t.Helper()
+	for scheme, p := range map[string]profile.Profile{"http://": {}, "https://": {CA: ca}} {
+		for _, path := range []string{":8080/nodes", ":8080/metrics", ":8080/registry/subjects", ":2379/version", ":2380/version", ":7070/"} {
+			if status, _, _ := getAs(t, p, scheme+host+path); status == http.StatusOK {
+				t.Errorf("%s serves a stranger", scheme+host+path)
+			}
+		}
+		if pingAs(t, p, host+":9092") == nil {
+			t.Errorf("%s:9092 serves a stranger with the settings %+v", host, p)
+		}
+	}
 }

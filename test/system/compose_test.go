@@ -19,15 +19,42 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
-const (
-	composeProject = "raftsman-test"
-	composePort    = "19192" // where the gateway is published
-)
-
-// composeCluster is the cluster of docker-compose.yml under a name of its own.
+// composeCluster is the cluster of docker-compose.yml with a name, images and ports of its own.
 type composeCluster struct {
-	t    *testing.T
-	root string
+	t                   *testing.T
+	root, project       string
+	kafka, http, scrape string   // the published addresses of the gateway and of Prometheus
+	env                 []string // of all commands; a later entry overrides an earlier one
+}
+
+// newCompose builds the images, and removes the project when the test ends.
+func newCompose(t *testing.T, project string) *composeCluster {
+	root, err := filepath.Abs(filepath.Join("..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	addrs := harness.Addrs(t, 3)
+	c := &composeCluster{t: t, root: root, project: project, kafka: addrs[0], http: addrs[1], scrape: addrs[2]}
+	port := func(addr string) string { return strings.TrimPrefix(addr, "127.0.0.1:") }
+	c.env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+project,
+		"RAFTSMAN_IMAGE="+project+":dev", "ETCD_IMAGE="+project+"-etcd:dev", "PROMETHEUS_IMAGE=raftsman-test-prometheus:dev",
+		"KAFKA_PORT="+port(c.kafka), "HTTP_PORT="+port(c.http), "PROMETHEUS_PORT="+port(c.scrape))
+	c.build(project+":dev", "deploy/Dockerfile.binary", harness.Binary(t, "raftsman"))
+	c.build(project+"-etcd:dev", "deploy/etcd/Dockerfile", harness.Binary(t, "etcd"))
+	c.remove() // of a run that was killed
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.try(time.Minute, "docker-compose", "logs", "--no-color", "--tail=60"))
+			t.Log(c.try(time.Minute, "docker-compose", "ps"))
+		}
+		c.remove()
+	})
+	return c
+}
+
+func (c *composeCluster) build(image, dockerfile, program string) {
+	c.t.Helper()
+	c.run(3*time.Minute, "docker", "build", "-q", "-t", image, "-f", dockerfile, filepath.Dir(program))
 }
 
 // composeContainer is what `docker inspect` says about a container.
@@ -42,20 +69,7 @@ type composeContainer struct {
 // order. The killed worker comes back with its node id at another address.
 func TestCompose(t *testing.T) {
 	t.Parallel()
-	c := &composeCluster{t: t}
-	var err error
-	if c.root, err = filepath.Abs(filepath.Join("..", "..")); err != nil {
-		t.Fatal(err)
-	}
-	c.run(3*time.Minute, "make", "image", "image-etcd")
-	c.remove() // of a run that was killed
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.try(time.Minute, "docker-compose", "-p", composeProject, "logs", "--no-color", "--tail=60"))
-			t.Log(c.try(time.Minute, "docker-compose", "-p", composeProject, "ps"))
-		}
-		c.remove()
-	})
+	c := newCompose(t, "raftsman-test-faults")
 	c.compose("up", "-d")
 	c.waitHealthy(7)
 	if printed := strings.TrimSpace(string(c.run(time.Minute, "./deploy/brokers.sh"))); printed != c.brokers() {
@@ -70,19 +84,19 @@ func TestCompose(t *testing.T) {
 	}
 	c.run(time.Minute, "kcat", "-b", c.brokers(), "-P", "-t", "lines", "-X", "acks=all", "-l", input)
 	c.check(first)
-	c.run(time.Minute, "kcat", "-b", "127.0.0.1:"+composePort, "-P", "-t", "through-the-gateway", "-X", "acks=all", "-l", input)
-	if got := c.run(time.Minute, "kcat", "-b", "127.0.0.1:"+composePort, "-C", "-t", "through-the-gateway", "-e", "-q"); !bytes.Equal(got, first) {
+	c.run(time.Minute, "kcat", "-b", c.kafka, "-P", "-t", "through-the-gateway", "-X", "acks=all", "-l", input)
+	if got := c.run(time.Minute, "kcat", "-b", c.kafka, "-C", "-t", "through-the-gateway", "-e", "-q"); !bytes.Equal(got, first) {
 		t.Errorf("%d bytes came back through the gateway of %d", len(got), len(first))
 	}
 
-	if got := string(c.run(time.Minute, harness.Binary(t, "raftsman"), "healthcheck", "--http", "127.0.0.1:"+composeHTTP)); got != "ready\n" {
+	if got := string(c.run(time.Minute, harness.Binary(t, "raftsman"), "healthcheck", "--http", c.http)); got != "ready\n" {
 		t.Errorf("the gateway's HTTP says %q", got)
 	}
 	schemaFile := filepath.Join(t.TempDir(), "line.avsc")
 	if err := os.WriteFile(schemaFile, []byte(`"string"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.run(time.Minute, harness.Binary(t, "raftsman"), "schema", "register", "lines-value", schemaFile, "--http", "127.0.0.1:"+composeHTTP)
+	c.run(time.Minute, harness.Binary(t, "raftsman"), "schema", "register", "lines-value", schemaFile, "--http", c.http)
 	c.prometheus(3)
 
 	// Two more workers.
@@ -134,8 +148,8 @@ func TestCompose(t *testing.T) {
 	c.check(lines)
 
 	// It returns with its node id, at another address: its old one is taken.
-	squatter := strings.TrimSpace(string(c.run(time.Minute, "docker", "run", "-d", "--rm", "--network", composeProject+"_default",
-		"--label", "com.docker.compose.project="+composeProject, "raftsman-etcd:dev")))
+	squatter := strings.TrimSpace(string(c.run(time.Minute, "docker", "run", "-d", "--rm", "--network", c.project+"_default",
+		"--label", "com.docker.compose.project="+c.project, c.project+"-etcd:dev")))
 	t.Cleanup(func() { c.try(time.Minute, "docker", "rm", "-f", "-v", squatter) })
 	c.run(time.Minute, "docker", "start", victim.ID)
 	c.waitHealthy(9)
@@ -173,7 +187,7 @@ func (c *composeCluster) try(limit time.Duration, name string, args ...string) s
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = c.root, composeEnv(), time.Second
+	cmd.Dir, cmd.Env, cmd.WaitDelay = c.root, c.env, time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s %v: %v\n%s", name, args, err, out)
@@ -195,7 +209,7 @@ func (c *composeCluster) output(limit time.Duration, name string, args ...string
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = c.root, composeEnv(), time.Second
+	cmd.Dir, cmd.Env, cmd.WaitDelay = c.root, c.env, time.Second
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	out, err := cmd.Output()
@@ -205,25 +219,20 @@ func (c *composeCluster) output(limit time.Duration, name string, args ...string
 	return out, nil
 }
 
-func composeEnv() []string {
-	return append(os.Environ(), "ETCD_IMAGE=raftsman-etcd:dev", "RAFTSMAN_IMAGE=raftsman:dev", "COMPOSE_PROJECT_NAME="+composeProject, "KAFKA_PORT="+composePort,
-		"HTTP_PORT="+composeHTTP, "PROMETHEUS_PORT="+composePrometheus, "PROMETHEUS_IMAGE=raftsman-test-prometheus:dev")
-}
-
 func (c *composeCluster) compose(args ...string) {
 	c.t.Helper()
-	c.run(2*time.Minute, "docker-compose", append([]string{"-p", composeProject}, args...)...)
+	c.run(2*time.Minute, "docker-compose", append([]string{"-p", c.project}, args...)...)
 }
 
 // remove removes the cluster with its volumes, and anything else on its network.
 func (c *composeCluster) remove() {
 	c.t.Helper()
-	for _, id := range strings.Fields(c.try(time.Minute, "docker", "ps", "-aq", "--filter", "label=com.docker.compose.project="+composeProject)) {
+	for _, id := range strings.Fields(c.try(time.Minute, "docker", "ps", "-aq", "--filter", "label=com.docker.compose.project="+c.project)) {
 		c.try(time.Minute, "docker", "rm", "-f", "-v", id)
 	}
-	c.try(time.Minute, "docker-compose", "-p", composeProject, "down", "-v", "--remove-orphans", "-t", "1")
+	c.try(time.Minute, "docker-compose", "-p", c.project, "down", "-v", "--remove-orphans", "-t", "1")
 	for _, what := range [][]string{{"ps", "-aq"}, {"volume", "ls", "-q"}, {"network", "ls", "-q"}} {
-		out := c.try(time.Minute, "docker", append(what, "--filter", "label=com.docker.compose.project="+composeProject)...)
+		out := c.try(time.Minute, "docker", append(what, "--filter", "label=com.docker.compose.project="+c.project)...)
 		if out != "" {
 			c.t.Errorf("docker %v still shows %s", what, out)
 		}
@@ -234,7 +243,7 @@ func (c *composeCluster) remove() {
 func (c *composeCluster) inspect(ids ...string) []composeContainer {
 	c.t.Helper()
 	if len(ids) == 0 {
-		ids = strings.Fields(string(c.docker("ps", "-aq", "--filter", "label=com.docker.compose.project="+composeProject, "--filter", "label=com.docker.compose.service")))
+		ids = strings.Fields(string(c.docker("ps", "-aq", "--filter", "label=com.docker.compose.project="+c.project, "--filter", "label=com.docker.compose.service")))
 	}
 	if len(ids) == 0 {
 		return nil
@@ -255,7 +264,7 @@ func (c *composeCluster) inspect(ids ...string) []composeContainer {
 	var all []composeContainer
 	for _, r := range raw {
 		all = append(all, composeContainer{
-			ID: r.ID, Name: strings.TrimPrefix(r.Name, "/"), IP: r.NetworkSettings.Networks[composeProject+"_default"].IPAddress,
+			ID: r.ID, Name: strings.TrimPrefix(r.Name, "/"), IP: r.NetworkSettings.Networks[c.project+"_default"].IPAddress,
 			Health: r.State.Health.Status, Running: r.State.Running,
 		})
 	}
@@ -289,7 +298,7 @@ func (c *composeCluster) brokers() string {
 // nodes are the registered nodes and their peer addresses.
 func (c *composeCluster) nodes() map[int]string {
 	c.t.Helper()
-	etcd := c.docker("ps", "-q", "--filter", "label=com.docker.compose.project="+composeProject, "--filter", "label=com.docker.compose.service=etcd-1")
+	etcd := c.docker("ps", "-q", "--filter", "label=com.docker.compose.project="+c.project, "--filter", "label=com.docker.compose.service=etcd-1")
 	out := c.docker("exec", strings.TrimSpace(string(etcd)), "etcdctl", "get", "--prefix", "/raftsman/default/nodes/", "--print-value-only")
 	nodes := make(map[int]string)
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {

@@ -30,7 +30,7 @@ func (p settingPatterns) has(name string) bool {
 // How raftsman dev treats the settings of a node.
 const (
 	// devManaged are no flags of dev.
-	devManaged settingPatterns = `node-* kafka-addr http-addr peer-* seeds discover* bootstrap join* cluster-secret-file wal-dir insecure-etcd
+	devManaged settingPatterns = `node-* kafka-addr http-addr peer-* seeds discover* bootstrap join* cluster-secret-file wal-dir data-dir-shared insecure-etcd
 		etcd-endpoints etcd-discovery-srv etcd-*cert etcd-key etcd-user etcd-password-file etcd-*-port tls-cert tls-key tls-ca client-dir`
 	// devFlagOnly could name the files of a real node.
 	devFlagOnly settingPatterns = "config data-dir audit-log addresses-file"

@@ -28,6 +28,7 @@ import (
 type nodeFlags struct {
 	cfg            node.Config
 	ordinal        string
+	sharesDataDir  bool
 	kafkaAddr      string
 	kafkaAdvertise string
 	listeners      []string
@@ -60,6 +61,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int32Var(&c.NodeID, "node-id", 0, "this node's id and Kafka broker id; 0: keep the data directory's id, or get one from etcd")
 	f.StringVar(&n.ordinal, "node-ordinal", "", "a number N from 0, or a name that ends in -N such as a pod's; the node id is N+1")
 	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data (required)")
+	f.BoolVar(&n.sharesDataDir, "data-dir-shared", false, "several processes share --data-dir, as the containers of a Compose service do; each runs the node of one subdirectory")
 	f.StringVar(&c.Cluster, "cluster", "default", "name of the cluster, part of its keys in etcd")
 	f.StringVar(&c.Rack, "rack", "", "failure domain; replicas are spread over racks first")
 	f.StringSliceVar(&c.Etcd.Endpoints, "etcd-endpoints", []string{"http://127.0.0.1:2379"}, "etcd's client URLs")
@@ -195,7 +197,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	n.security.apply(&n.cfg.Security)
 	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).RequiresSecurity()
 	warnOfBlanks(cmd, restricts)
-	if err := errors.Join(n.checkBlanks(cmd, secured), n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
+	if err := errors.Join(n.checkBlanks(cmd, secured), n.join.check(from, secured, n.security.joins()), n.applyOrdinal(), n.checkSharing()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	return from, n.complete()
@@ -287,10 +289,13 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 			useHugePages(cmd.Context())
 			relaxTimers()
 			limitHeap(flags.cfg.MemoryLimit)
+			if flags.sharesDataDir {
+				return cmdutil.Explain(flags.serveShared(cmd.Context()), from)
+			}
 			if flags.findsCluster() {
 				return cmdutil.Explain(flags.serveFound(cmd.Context()), from)
 			}
-			return cmdutil.Explain(flags.serve(cmd.Context()), from)
+			return cmdutil.Explain(flags.serve(cmd.Context(), flags.fitted()), from)
 		},
 	}
 	flags.bind(cmd.Flags())
@@ -313,8 +318,8 @@ func endNow(err error) {
 }
 
 // serve runs a node that was told where etcd is.
-func (f *nodeFlags) serve(ctx context.Context) error {
-	n, err := node.New(f.fitted())
+func (f *nodeFlags) serve(ctx context.Context, cfg node.Config) error {
+	n, err := node.New(cfg)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ var layers = [][]string{
 	{"internal/testkit/fixture", "internal/testkit/testminio"},
 	{"internal/coordinator", "internal/cluster/tierstore", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
 	{"internal/replica", "internal/replica/tiering", "internal/cluster/registration", "internal/cluster/clustertime"},
-	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers"},
+	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/shareddir", "internal/cluster/peers"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
 	{"internal/cluster/seed", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
