@@ -17,7 +17,7 @@ const (
 	securesNode    settingPatterns = "secure tls-cert tls-key tls-ca join-token join-token-file join-secret-file"
 	securesGateway settingPatterns = "tls-cert tls-key tls-ca gateway-secret-file"
 	// restricts have a default that may be less strict than the intended value.
-	restricts settingPatterns = "deny-file oauth-ca etcd-cacert etcd-cert etcd-user tls-public-cert tls-public-key tls-client-ca audit-log admin-password-file"
+	restricts settingPatterns = "oauth-ca etcd-cacert etcd-cert etcd-user tls-public-cert tls-public-key tls-client-ca audit-log admin-password-file"
 )
 
 // blanks returns an error for each of the settings that was named without a value.
@@ -44,6 +44,9 @@ func (n *nodeFlags) checkBlanks(cmd *cobra.Command, secured bool) (err error) {
 	intended := n.from["secure"] != "default" && flags.Lookup("secure").Value.String() == "false"
 	if !secured && !intended {
 		err = blanks(flags, securesNode, leavesSecurityOff)
+	}
+	if secured {
+		err = blanks(flags, "deny-file", "which would admit the principals in that file")
 	}
 	if n.join.discover || n.join.discoverable || n.join.join != "" && !secured {
 		if intended {

@@ -46,6 +46,12 @@ func TestBlankSecuritySettingIsRefused(t *testing.T) {
 	}
 }
 
+func TestBlankDenyFileIsRefusedWithSecurity(t *testing.T) {
+	clitest.ClearEnv(t)
+	_, _, err := settingsFor(t, "secure: true\ndeny-file:")
+	wantText(t, err, "line 2: deny-file has no value")
+}
+
 func TestHarmlessBlankSettingIsAccepted(t *testing.T) {
 	clitest.ClearEnv(t)
 	f := func(file string) {
@@ -54,7 +60,7 @@ func TestHarmlessBlankSettingIsAccepted(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	f("rack:\ntiered-storage:\ntls-hosts:\ncluster-secret-file:")
+	f("rack:\ntiered-storage:\ntls-hosts:\ndeny-file:\ncluster-secret-file:")
 	t.Setenv("RAFTSMAN_JOIN_TOKEN", "")
 	f("secure: true\ntls-cert:")
 	f("secure: false\ntls-cert:")
