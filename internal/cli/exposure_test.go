@@ -41,19 +41,20 @@ func TestCommandsRefuseToServeStrangers(t *testing.T) {
 
 func TestInstallationsAreSecuredOrSayInsecure(t *testing.T) {
 	var (
-		server         = regexp.MustCompile(`^(serve|gateway|dev) `)
-		onNetwork      = regexp.MustCompile(`0\.0\.0\.0|--(seeds|join) (vm|10\.)|--discover\b|--allow-plaintext`)
-		securedOrTold  = regexp.MustCompile(`--(insecure|secure|join-secret-file|join-token|join-token-file|gateway-secret-file|tls-cert)\s`)
-		yamlBlock      = regexp.MustCompile("(?s)```yaml\n(.*?)```")
-		fileOnNetwork  = regexp.MustCompile(`(?m)^\s*[a-z-]+-addr: 0\.0\.0\.0`)
-		fileSaysWhich  = regexp.MustCompile(`\A(.*\n){0,2}\s*insecure: true|(?m)^\s*secure: true`)
-		checked, files = 0, []string(nil)
+		server        = regexp.MustCompile(`^(serve|gateway|dev) `)
+		onNetwork     = regexp.MustCompile(`0\.0\.0\.0|--(seeds|join) (vm|10\.)|--discover\b|--allow-plaintext`)
+		securedOrTold = regexp.MustCompile(`--(insecure|secure|join-secret-file|join-token|join-token-file|gateway-secret-file|tls-cert)\s`)
+		yamlBlock     = regexp.MustCompile("(?s)```yaml\n(.*?)```")
+		fileOnNetwork = regexp.MustCompile(`(?m)^\s*[a-z-]+-addr: 0\.0\.0\.0`)
+		fileSaysWhich = regexp.MustCompile(`\A(.*\n){0,2}\s*insecure: true|(?m)^\s*secure: true`)
 	)
+	var files []string
 	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md", "deploy/systemd/*.yaml"} {
 		found, err := filepath.Glob("../../" + pattern)
 		expect.NoError(t, err)
 		files = append(files, found...)
 	}
+	checked := 0
 	for _, file := range files {
 		for _, line := range commandsIn(t, file) {
 			if !server.MatchString(line) || !onNetwork.MatchString(line) {

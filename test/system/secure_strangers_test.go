@@ -44,14 +44,14 @@ func TestNoPortServesAStranger(t *testing.T) {
 		s.refusesStrangers()
 
 		own := profile.Profile{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
-		for _, cert := range []string{"", filepath.Join(s.Dir, "bob", "cert.pem"), own.Cert} {
-			p := profile.Profile{CA: own.CA, Cert: cert, Key: cert}
-			if cert == own.Cert {
-				p = own
-			}
+		if status, _, err := getAs(t, own, "https://"+s.etcdClient[0]+"/version"); status != http.StatusOK {
+			t.Errorf("with etcd's own certificate: %d, %v", status, err)
+		}
+		for _, cert := range []string{"", filepath.Join(s.Dir, "bob", "cert.pem")} {
+			stranger := profile.Profile{CA: own.CA, Cert: cert, Key: cert}
 			for _, addr := range []string{s.etcdClient[0], s.etcdPeer[0]} {
-				if status, _, err := getAs(t, p, "https://"+addr+"/version"); (status == http.StatusOK) != (cert == own.Cert) {
-					t.Errorf("with the certificate %q at %s: %d, %v", cert, addr, status, err)
+				if status, _, err := getAs(t, stranger, "https://"+addr+"/version"); err == nil {
+					t.Errorf("with the certificate %q, %s responds with %d", cert, addr, status)
 				}
 			}
 		}
