@@ -312,6 +312,7 @@ func (m *Membership) start(state, initial string) error {
 		defer m.mu.Unlock()
 		m.servers = append(m.servers, s)
 	}
+	RefuseWebPages(cfg)
 	var trusted []byte
 	if m.tls != nil {
 		m.tls.Apply(cfg)

@@ -46,7 +46,7 @@ func (t *TLS) startEtcd(cfg *embed.Config, level func() int) (e *embed.Etcd, clo
 		return nil, nil, err
 	}
 	server := &http.Server{
-		Handler:     holdVersion(e.Server, level, etcdhttp.NewPeerHandler(e.GetLogger(), e.Server)),
+		Handler:     refuseBrowsers(holdVersion(e.Server, level, etcdhttp.NewPeerHandler(e.GetLogger(), e.Server))),
 		ReadTimeout: peerReadTimeout,
 		ErrorLog:    log.New(io.Discard, "", 0),
 	}

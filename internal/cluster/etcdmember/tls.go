@@ -61,7 +61,6 @@ func (t *TLS) Apply(cfg *embed.Config) {
 	// Peers know each other by Name, so that a node can change its address.
 	cfg.PeerTLSInfo = cfg.ClientTLSInfo
 	cfg.PeerTLSInfo.ServerName, cfg.PeerTLSInfo.SkipClientSANVerify = t.Name, true
-	cfg.EnableGRPCGateway = false // it would lend its callers the member's own certificate
 	if t.Admit != nil {
 		cfg.GRPCAdditionalServerOptions = t.interceptors()
 	}

@@ -43,6 +43,7 @@ func Start(ctx context.Context, addr, dir string, opts Options) (*embed.Etcd, er
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{peer} // it never has peers
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(etcdmember.NewLog(slog.New(slog.DiscardHandler), nil))
+	etcdmember.RefuseWebPages(cfg)
 	tls.Apply(cfg)
 	if opts.Disposable {
 		cfg.UnsafeNoFsync = true
