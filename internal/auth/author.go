@@ -15,6 +15,9 @@ func (c *Caller) Author() string {
 	if c.Alias != "" {
 		fields.Set("alias", c.Alias)
 	}
+	if !c.Local() {
+		fields.Set("mechanism", c.Mechanism)
+	}
 	if fields["group"] = c.Groups; c.UnknownGroups || len(fields.Encode()) > maxAuthor {
 		delete(fields, "group")
 		fields.Set("groups", "unknown")
@@ -31,6 +34,6 @@ func CallerOfAuthor(author string) *Caller {
 	host, _ := netip.ParseAddr(fields.Get("host"))
 	return &Caller{
 		Principal: cmp.Or(fields.Get("principal"), UserPrefix), Alias: fields.Get("alias"), Host: host,
-		Groups: fields["group"], UnknownGroups: fields.Has("groups"),
+		Groups: fields["group"], UnknownGroups: fields.Has("groups"), Mechanism: fields.Get("mechanism"),
 	}
 }

@@ -45,6 +45,8 @@ type Caller struct {
 	// Alias is Principal as release 0.2.0 spells it, for a certificate whose two spellings differ.
 	// ACLs, superusers, quotas and the deny file match either.
 	Alias string `json:"alias,omitempty"`
+	// BuiltInCA says that the cluster's built-in CA has signed the caller's certificate.
+	BuiltInCA bool `json:"built_in_ca,omitempty"`
 
 	// Groups are those that the caller's token names, sorted. It is nil unless they were read.
 	Groups []string `json:"groups,omitzero"`

@@ -65,7 +65,8 @@ type Security struct {
 	ACLReportOnly bool
 	// ACLAllowUnnamed lets every principal use a resource that no ACL is about (--acl-allow-unnamed).
 	ACLAllowUnnamed bool
-	// SuperUsers need no ACLs (--super-users). Default User:admin.
+	// SuperUsers need no ACLs (--super-users). User:NAME is that name with any login, and Local:NAME
+	// only with a password or a certificate of the built-in CA. Default Local:admin.
 	SuperUsers []string
 	// MaxSession is how long a SASL login lasts before the client has to log in again
 	// (--sasl-max-session). Default: until its token expires, or for ever.
@@ -74,7 +75,7 @@ type Security struct {
 	OAuth OAuth
 	// DenyFile lists principals that this node refuses (--deny-file). Default: security/deny in DataDir.
 	DenyFile string
-	// PublicMetrics serves /metrics without a login (--public-metrics).
+	// PublicMetrics serves /metrics without a login, except the series that have names (--public-metrics).
 	PublicMetrics bool
 	// AuditFile is the audit log, which is rotated by size (--audit-log). Default: audit.log in DataDir.
 	AuditFile string
@@ -121,7 +122,7 @@ func (c *Config) setSecurityDefaults() {
 	or(&s.DenyFile, dir.Path("deny"))
 	or(&s.AuditFile, filepath.Join(c.DataDir, "audit.log"))
 	if len(s.SuperUsers) == 0 {
-		s.SuperUsers = []string{auth.UserPrefix + enroll.Admin}
+		s.SuperUsers = []string{auth.LocalPrefix + enroll.Admin}
 	}
 }
 
@@ -149,8 +150,10 @@ func (s *Security) validate(p *problems) {
 		}
 	}
 	for _, principal := range s.SuperUsers {
-		if !strings.HasPrefix(principal, auth.UserPrefix) || principal == auth.UserPrefix+auth.Wildcard {
-			p.add("--super-users", principal, "use User:NAME, with semicolons between several")
+		kind, name, _ := strings.Cut(principal, ":")
+		knownKind := kind+":" == auth.UserPrefix || kind+":" == auth.LocalPrefix
+		if !knownKind || name == "" || name == auth.Wildcard {
+			p.add("--super-users", principal, "use User:NAME or Local:NAME, with semicolons between several")
 		}
 	}
 	if s.MaxSession != 0 && s.MaxSession < time.Second {

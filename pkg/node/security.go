@@ -162,7 +162,7 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 	s := &n.cfg.Security
 	opts := access.Options{
 		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
-		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
+		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession, BuiltInCA: n.cfg.credentials.BuiltIn(),
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log, Board: n.cfg.board,
 		OnDeny: n.keyring.Disconnect, Quotas: n.quotas,
 	}

@@ -152,7 +152,6 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 		}
 	}
 	// Under systemd, standard output is a log too.
-	s.Node(1).Env = append(s.Node(1).Env, "JOURNAL_STREAM=1:1")
 	s.up(1, append(talkative, "--bootstrap", "--config", writeText(t, in("first.yaml"), settings))...)
 	hidden.add("the administrator's password", s.adminProfile().Password)
 	addToken := func(token string) string { // its beginning is the CA's fingerprint

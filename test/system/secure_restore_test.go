@@ -65,7 +65,7 @@ func (d *disaster) run() {
 	d.checkRefusals(prepare)
 	d.admin(prepare...)
 	d.refuses(1, "give "+byName, "--bootstrap")
-	d.refuses(1, "add User:restore-admin to --super-users", "--bootstrap", byName)
+	d.refuses(1, "add Local:restore-admin to --super-users", "--bootstrap", byName)
 	if out := d.admin(prepare...); !strings.Contains(out, byName) {
 		d.t.Errorf("the printed flags lack %s: %s", byName, out)
 	}

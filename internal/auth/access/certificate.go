@@ -23,6 +23,7 @@ func (g *Gate) certificateCaller(from Origin) (auth.Caller, error) {
 	}
 	c := from.Caller(auth.UserPrefix+name, auth.Certificate)
 	c.Alias, c.Expires = alias, from.NotAfter
+	c.BuiltInCA = g.opts.BuiltInCA && from.ClusterCA
 	if name != subject && !g.opts.CommonName && (g.Bans(auth.UserPrefix+subject) || g.Bans(auth.UserPrefix+from.Subject)) {
 		return c, errors.New("the certificate's subject is in this node's deny file")
 	}

@@ -52,8 +52,10 @@ import (
 type Options struct {
 	// Policy returns the current snapshot without blocking, or nil while the node has no metadata.
 	Policy func() *auth.Policy
-	// SuperUsers are principals that need no ACLs.
+	// SuperUsers need no ACLs. Each begins with auth.UserPrefix or auth.LocalPrefix.
 	SuperUsers []string
+	// BuiltInCA says that the cluster's CA is the built-in one, whose certificates only superusers issue.
+	BuiltInCA bool
 	// ReportOnly allows what the ACLs deny, and records it.
 	ReportOnly bool
 	// AllowUnnamed allows everything on a resource that no ACL is about.
@@ -171,7 +173,7 @@ func (g *Gate) Check(c *auth.Caller) error {
 
 // Super reports whether a caller is a superuser or a node. Report-only mode makes nobody one.
 func (g *Gate) Super(c *auth.Caller) bool {
-	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.ContainsFunc(g.opts.SuperUsers, c.Is)
+	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.ContainsFunc(g.opts.SuperUsers, c.IsSuperUser)
 }
 
 // Standing returns what a caller may learn about itself.

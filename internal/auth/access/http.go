@@ -69,6 +69,11 @@ func (h HTTP) Identify(r *http.Request) (auth.Caller, error) {
 	return c, g.finish(&c, err)
 }
 
+// MayIdentify reports whether a request has credentials, or needs none.
+func (h HTTP) MayIdentify(r *http.Request) bool {
+	return r.Header.Get("Authorization") != "" || h.SignedOn(r) || h.peer(r).Known()
+}
+
 // peer describes the other end of a request's connection.
 func (h HTTP) peer(r *http.Request) Origin {
 	return NewOrigin(EntryHTTP, r.RemoteAddr, tlsnet.PeerOfRequest(r.Context()), h.Anonymous)

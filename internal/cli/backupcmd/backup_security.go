@@ -90,7 +90,10 @@ func preparedOf(r enroll.Restore) preparedRestore {
 		ID: r.Backup, Users: len(s.Users), ACLs: len(s.ACLs), Quotas: len(s.Quotas), Denied: len(s.Denied), CA: s.Authority != nil,
 		FirstNodeFlags: "--bootstrap --secure",
 	}
-	if admin := auth.UserPrefix + enroll.RestoreAdmin; !slices.Contains(s.SuperUsers, admin) {
+	if slices.Equal(s.SuperUsers, []string{auth.UserPrefix + enroll.Admin}) { // the default that older backups have stored
+		s.SuperUsers = []string{auth.LocalPrefix + enroll.Admin}
+	}
+	if admin := auth.LocalPrefix + enroll.RestoreAdmin; !slices.Contains(s.SuperUsers, admin) {
 		s.SuperUsers = append(s.SuperUsers, admin)
 	}
 	p.Flags = "--super-users=" + suggest.Quote(strings.Join(s.SuperUsers, ";"))

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
@@ -41,7 +42,7 @@ func bindCertificates(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.PublicKey, "tls-public-key", "", "PEM file with the key of --tls-public-cert")
 	f.StringVar(&s.ClientCA, "tls-client-ca", "", "PEM file with further CAs, which sign only clients")
 	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "also serve connections without TLS or a login, as User:ANONYMOUS, while a running cluster is being secured; beyond loopback it needs --insecure")
-	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on")
+	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on, except series that name topics, groups or mirrors")
 }
 
 // bindInsecure binds the setting that lets a node or a gateway serve strangers.
@@ -57,7 +58,7 @@ func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.PrincipalMappingRules, "tls-principal-mapping-rules", "", "rules that turn a client certificate's subject into a user name (ssl.principal.mapping.rules)")
 	f.BoolVar(&s.ACLReportOnly, "acl-report-only", false, "allow what the ACLs deny, and write it to the audit log")
 	f.BoolVar(&s.ACLAllowUnnamed, "acl-allow-unnamed", false, "let every principal use a resource that no ACL is about (allow.everyone.if.no.acl.found)")
-	f.StringVar(&w.superUsers, "super-users", "User:admin", "principals that need no ACLs, separated by semicolons (super.users)")
+	f.StringVar(&w.superUsers, "super-users", "Local:admin", "who needs no ACLs, separated by semicolons (super.users): User:NAME with any login, or Local:NAME with a password or a certificate of the built-in CA")
 	f.DurationVar(&s.MaxSession, "sasl-max-session", 0, "how long a SASL login lasts before the client must log in again (connections.max.reauth.ms); 0: no limit")
 	f.StringVar(&s.OAuth.JWKSURL, "oauth-jwks-url", "", "URL of the token issuer's keys; enables OAUTHBEARER and Bearer")
 	f.StringVar(&s.OAuth.Issuer, "oauth-issuer", "", "required iss claim of tokens")
@@ -148,17 +149,18 @@ func (w *securityFlags) adminPassword(dataDir string) (string, error) {
 	return text, nil
 }
 
-// announce tells the operator how to go on after a bootstrap. Under systemd and in a container
-// standard output is a log, so there the token is only in its file.
+// announce tells the operator how to go on after a bootstrap. Only a terminal gets the token,
+// because any other output may be a log.
 func announce(out io.Writer, cfg *node.Config, httpAddr, token string, expires time.Time) {
 	dir, _ := filepath.Abs(cmp.Or(cfg.Security.ClientDir, filepath.Join(cfg.DataDir, "client"))) // it was just written
 	fmt.Fprintf(out, "The cluster is secured. To administer it:\n  export RAFTSMAN_PROFILE_FILE=%s\n", suggest.Quote(filepath.Join(dir, profile.FileName)))
 	if token == "" || cfg.Security.JoinSecretFile != "" {
 		return
 	}
-	how := "--join-token " + token
-	if os.Getenv("JOURNAL_STREAM") != "" || os.Getpid() == 1 {
-		how = "--join-token-file " + suggest.Quote(filepath.Join(dir, enroll.TokenFile)) + " # or a copy of it"
+	how := "--join-token-file " + suggest.Quote(filepath.Join(dir, enroll.TokenFile)) + " # or a copy of it"
+	inContainer := os.Getpid() == 1 // its runtime logs a terminal too
+	if output.ScreenOf(out).Terminal && !inContainer {
+		how = "--join-token " + token
 	}
 	fmt.Fprintf(out, "To add a node, until %s:\n  raftsman serve --data-dir DIR --join %s %s\n", expires.Format(time.RFC3339), httpAddr, how)
 }

@@ -139,8 +139,8 @@ func (s *Service) restore(ctx context.Context, v *cluster.View) error {
 
 func (s *Service) restoreAccess(ctx context.Context, r *Restore) error {
 	admin := auth.Caller{Principal: auth.UserPrefix + RestoreAdmin, Host: netip.IPv6Loopback(), Entry: "bootstrap"}
-	if !slices.Contains(s.SuperUsers, admin.Principal) {
-		return fmt.Errorf("add %s to --super-users on every node, so that this new user can restore the topics", admin.Principal)
+	if !slices.ContainsFunc(s.SuperUsers, admin.IsSuperUser) {
+		return fmt.Errorf("add %s to --super-users on every node, so that this new user can restore the topics", auth.LocalPrefix+RestoreAdmin)
 	}
 	err := s.Store.RestoreAccess(ctx, s.Self, r.record(), r.State.Access)
 	detail := fmt.Sprintf("backup %s: %d users, %d ACLs, %d quotas", r.Backup, len(r.State.Users), len(r.State.ACLs), len(r.State.Quotas))

@@ -18,6 +18,8 @@ type Peer struct {
 	Encrypted   bool
 	Certificate *x509.Certificate // nil unless one was presented and verified
 	Identity    pki.Identity
+	// ClusterCA says that a CA in Files.CA has signed Certificate, and not one in Files.ClientCA.
+	ClusterCA bool
 	// BadCertificate says why a client's certificate is ignored. The client can still log in otherwise.
 	BadCertificate error
 

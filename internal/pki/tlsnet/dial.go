@@ -70,16 +70,16 @@ func shakeInTime(ctx context.Context, c *Conn) error {
 }
 
 func (k *Keyring) admitNode(c *Conn, chain []*x509.Certificate, to Target) error {
-	id, err := k.identify(chain, x509.ExtKeyUsageServerAuth)
+	peer, err := k.identify(chain, x509.ExtKeyUsageServerAuth)
 	if err != nil {
 		return err
 	}
-	if id.Role != auth.Node {
+	if peer.Identity.Role != auth.Node {
 		return fmt.Errorf("the certificate of %q is not that of a node of this cluster", chain[0].Subject)
 	}
-	c.peer = Peer{Certificate: chain[0], Identity: id, chain: chain}
+	c.peer = peer
 	if to.Admit != nil {
-		return to.Admit(id)
+		return to.Admit(peer.Identity)
 	}
 	return nil
 }

@@ -154,7 +154,9 @@ func (k *Keyring) Reload() error {
 
 // recheck closes a connection whose certificate no longer means what it did.
 func (k *Keyring) recheck(c *Conn) {
-	if id, err := k.identify(c.peer.chain, x509.ExtKeyUsageAny); err != nil || id != c.peer.Identity {
+	now, err := k.identify(c.peer.chain, x509.ExtKeyUsageAny)
+	demoted := c.peer.ClusterCA && !now.ClusterCA
+	if err != nil || now.Identity != c.peer.Identity || demoted {
 		c.raw.Close()
 	}
 }
@@ -172,13 +174,15 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 }
 
 // identify verifies another's chain. Only the cluster's own CAs can confer an identity.
-func (k *Keyring) identify(chain []*x509.Certificate, usage x509.ExtKeyUsage) (pki.Identity, error) {
+func (k *Keyring) identify(chain []*x509.Certificate, usage x509.ExtKeyUsage) (Peer, error) {
 	m := k.Material()
 	if _, err := verify(chain, m.roots, usage); err == nil {
-		return pki.IdentityOf(chain[0], k.opts.Cluster), nil
+		return Peer{Certificate: chain[0], Identity: pki.IdentityOf(chain[0], k.opts.Cluster), ClusterCA: true, chain: chain}, nil
 	}
-	_, err := verify(chain, m.anyone, usage)
-	return pki.Identity{}, err
+	if _, err := verify(chain, m.anyone, usage); err != nil {
+		return Peer{}, err
+	}
+	return Peer{Certificate: chain[0], chain: chain}, nil
 }
 
 // track has a connection closed when its certificate loses its trust.

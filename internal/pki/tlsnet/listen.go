@@ -102,7 +102,7 @@ func (l *listener) admit(c *Conn, chain []*x509.Certificate) error {
 	if len(chain) == 0 && l.port.Peers == nil {
 		return nil
 	}
-	id, err := l.keyring.identify(chain, x509.ExtKeyUsageClientAuth)
+	peer, err := l.keyring.identify(chain, x509.ExtKeyUsageClientAuth)
 	if err != nil && l.port.Peers == nil && pki.IdentityOf(chain[0], l.keyring.opts.Cluster).Role == auth.Client {
 		c.peer.BadCertificate = fmt.Errorf("the client certificate of %.200q is not accepted: %.400s", pki.DistinguishedName(chain[0]), err.Error())
 		return nil
@@ -110,12 +110,12 @@ func (l *listener) admit(c *Conn, chain []*x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	c.peer = Peer{Certificate: chain[0], Identity: id, chain: chain}
+	c.peer = peer
 	switch {
 	case l.port.Peers == nil:
 		return nil
-	case id.Role != auth.Node:
+	case peer.Identity.Role != auth.Node:
 		return fmt.Errorf("the certificate of %q is not that of a node of this cluster", chain[0].Subject)
 	}
-	return l.port.Peers(id)
+	return l.port.Peers(peer.Identity)
 }

@@ -49,6 +49,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"Kafka logins", testKafkaLogins},
 		{"listeners without TLS", testListenersWithoutTLS},
 		{"HTTP logins", testHTTPLogins},
+		{"a token named admin", testTokenNamedAdmin},
 		{"ACLs of groups", testACLsOfGroups},
 		{"single sign-on", testSignOn},
 		{"refused sign-ons", testRefusedSignOns},
