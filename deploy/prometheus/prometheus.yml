@@ -9,7 +9,7 @@ rule_files:
 
 scrape_configs:
   - job_name: raftsman
-    # For a secured cluster:
+    # For a secured cluster, with a user who may describe the cluster, all topics and all groups:
     # scheme: https
     # tls_config: {ca_file: /etc/prometheus/raftsman-ca.pem}
     # basic_auth: {username: prometheus, password_file: /etc/prometheus/raftsman-password}

@@ -466,6 +466,15 @@ groups:
           summary: '{{ $value | humanize }} logins per second fail in {{ $labels.job }}'
           description: 'A client has wrong credentials, or somebody guesses passwords. The audit log has the users and addresses.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanloginsfailing
+      - alert: RaftsmanMetricsHidden
+        expr: 'max by (job) (raftsman_metrics_hidden_series) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Prometheus may not see some metrics of {{ $labels.job }}'
+          description: 'Alerts for lag, lost jobs, uploads and mirrors cannot fire for the topics and groups that its user may not describe.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmetricshidden
       - alert: RaftsmanAuditLogUnwritable
         expr: 'raftsman_audit_log_unwritable == 1'
         for: 1m

@@ -576,6 +576,19 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanTransactionOpen",job="raftsman"}'
             value: 1
+  # Prometheus may not describe some topics of one cluster.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_metrics_hidden_series{job="raftsman",instance="n1:8080"}'
+        values: '4x15'
+      - series: 'raftsman_metrics_hidden_series{job="raftsman-test",instance="t1:8080"}'
+        values: '0x15'
+    promql_expr_test:
+      - eval_time: 12m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanMetricsHidden",job="raftsman"}'
+            value: 1
   # One node cannot write its audit log.
   - interval: 1m
     input_series:

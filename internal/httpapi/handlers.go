@@ -4,15 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/pprof"
 	"os"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
@@ -168,14 +164,4 @@ func text(w http.ResponseWriter, status int, line string) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	fmt.Fprintln(w, line)
-}
-
-// scrapes serves the metrics.
-func scrapes(opts Options) http.Handler {
-	return promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{
-		ErrorLog:            newErrorLog(opts.Logger, slog.LevelWarn),
-		ErrorHandling:       promhttp.ContinueOnError, // one bad metric hides no other
-		MaxRequestsInFlight: 4,
-		Timeout:             20 * time.Second,
-	})
 }

@@ -30,7 +30,9 @@ func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 			Name: "raftsman_http_requests_total", Help: "HTTP requests, by route and status."}, []string{"path", "code"}),
 		log: log,
 	}
-	return m, m.registered.Register(r, m.seconds, m.requests)
+	hidden := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: hiddenSeries, Help: "Series that this scrape lacks, because its user may not describe their topic, group or mirror."})
+	return m, m.registered.Register(r, m.seconds, m.requests, hidden)
 }
 
 // count wraps a mux.

@@ -47,7 +47,7 @@ var rules = map[string]rule{
 	"POST /api/dashboard/": loggedIn, // each action authorizes and audits itself
 	"GET /api/dashboard/":  loggedIn, // and the dashboard's own rules
 
-	"GET /metrics":      describes, // or anybody, with Options.PublicMetrics
+	"GET /metrics":      describes, // or anybody, with Options.PublicMetrics; and only the names that the caller may describe
 	"GET /cluster.json": describes,
 	"GET /health.json":  describes,
 	"GET /shards":       describes,

@@ -42,7 +42,7 @@ type Options struct {
 	Access access.HTTP
 	// Admit decides instead of Access, on a gateway.
 	Admit func(r *http.Request, route string, need access.Need) (auth.Caller, error)
-	// PublicMetrics serves /metrics to anybody.
+	// PublicMetrics serves /metrics to anybody, who sees no names without a login.
 	PublicMetrics bool
 	// Enrollment is the CA of a secured node.
 	Enrollment *enroll.Service

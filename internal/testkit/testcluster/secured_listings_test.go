@@ -74,6 +74,13 @@ func testListingsAreFiltered(t *testing.T, s *secured) {
 			{operator, webCall{path: "/partitions"}, ordersTopic, hiddenTopic},
 		})
 	})
+	s.append(t, hiddenTopic, "salary")
+	check(t, s.httpDoors[0].addrs[0], []listing{{operator, webCall{path: "/metrics"}, ordersTopic, hiddenTopic}})
+	for _, path := range []string{"/shards", "/nodes", "/cluster.json", "/health.json", "/rebalance", "/cluster/resize/3", "/security"} {
+		if body := s.wantStatus(t, operator, s.httpDoors[0].addrs[0], webCall{path: path}, http.StatusOK); strings.Contains(body, hiddenTopic) {
+			t.Errorf("%s names the topic: %s", path, body)
+		}
+	}
 	assigned := s.unique(readersGroup)
 	member, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers()...), kgo.DialTLSConfig(s.tlsOf(t, "admin")),
 		kgo.ConsumerGroup(assigned), kgo.ConsumeTopics(ordersTopic, hiddenTopic))
