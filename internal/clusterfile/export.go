@@ -27,6 +27,7 @@ func (c *Cluster) Export(ctx context.Context) (_ *Document, leftOut []string, _ 
 	if config.IsRegistry(config.SchemasTopic, s.topics[config.SchemasTopic].config) {
 		delete(s.topics, config.SchemasTopic)
 	}
+	s.keepRetention()
 	s.dropRefused("the cluster", s.cluster.config, config.Broker)
 	for name, t := range s.topics {
 		s.dropRefused("topic "+name, t.config, config.Topic)
@@ -54,13 +55,17 @@ func (s *state) noteUnknown(r *description, source config.Source, find func(stri
 }
 
 // noteKafkaBroker names what a Kafka broker has in its own configuration, and raftsman takes for the whole
-// cluster. Topics that inherit a retention from there would otherwise get a shorter one unnoticed.
+// cluster. It keeps the broker's retention for the export.
 func (s *state) noteKafkaBroker(r *description) {
 	const onlyInKafka = "replica.socket.timeout.ms"
 	if !slices.ContainsFunc(r.Configs, func(e kmsg.DescribeConfigsResponseResourceConfig) bool { return e.Name == onlyInKafka }) {
 		return
 	}
+	s.brokerRetention = brokerRetention(r)
 	for _, e := range r.Configs {
+		if isRetention(e.Name) {
+			continue
+		}
 		def, known := config.Broker(e.Name)
 		source := config.Source(e.Source)
 		if known && def.Inert == "" && e.Value != nil && (source == config.StaticBroker || source == config.DynamicBroker) &&

@@ -36,10 +36,14 @@ type state struct {
 	caller    *auth.Standing                   // nil if it is unknown
 	mayAlter  bool                             // the caller may change users and ACLs
 	leftOut   []string                         // for Export
+
+	// What is in effect on a Kafka, for Export.
+	brokerRetention settings
+	topicRetention  map[string]settings
 }
 
 func newState() *state {
-	return &state{Document: everything(), brokers: losses.NewBrokers(), mirrored: map[string]clientutil.MirrorHold{}, outdated: map[string]bool{}}
+	return &state{Document: everything(), brokers: losses.NewBrokers(), mirrored: map[string]clientutil.MirrorHold{}, outdated: map[string]bool{}, topicRetention: map[string]settings{}}
 }
 
 // everything returns a document that has all sections, without entries.
@@ -143,6 +147,7 @@ func (c *Cluster) readTopics(ctx context.Context, s *state, want *Document) erro
 		}
 		t.config = s.own(r, config.DynamicTopic, config.Topic)
 		s.topics[r.ResourceName] = t
+		s.topicRetention[r.ResourceName] = topicRetention(r)
 	})
 }
 

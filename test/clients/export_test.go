@@ -39,7 +39,7 @@ func TestExportFromKafka(t *testing.T) {
 	})
 	t.Log(&file, &warnings)
 	for _, want := range []string{
-		"log.retention.hours=720 of broker 1", "auto.create.topics.enable=false of broker 1",
+		"auto.create.topics.enable=false of broker 1",
 		"max.connections.per.ip of the cluster", "unclean.leader.election.enable=true of topic orders",
 	} {
 		if !strings.Contains(warnings.String(), want) {
@@ -49,7 +49,7 @@ func TestExportFromKafka(t *testing.T) {
 	s := startSecured(t)
 	s.command(file.String(), "apply", "--file", "-")
 	again := mustRun(t, []string{"RAFTSMAN_PROFILE_FILE=" + filepath.Join(s.Dir, "client", "profile.yaml")}, nil, harness.Binary(t, "raftsman"), "export")
-	for _, want := range []string{"name: orders", "retention.ms: 1d", "message.max.bytes: 2", "allow: User:al"} {
+	for _, want := range []string{"name: orders", "retention.ms: 1d", "log.retention.ms: 30d", "message.max.bytes: 2", "allow: User:al"} {
 		if !bytes.Contains(again, []byte(want)) {
 			t.Errorf("raftsman lacks %q:\n%s", want, again)
 		}

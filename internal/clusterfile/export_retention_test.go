@@ -1,0 +1,48 @@
+package clusterfile
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// described takes settings as NAME=VALUE. A "*" marks one from the broker's file, and the others are defaults.
+func described(text string) *description {
+	d := new(description)
+	for setting := range strings.FieldsSeq(text) {
+		source := config.Default
+		setting, static := strings.CutPrefix(setting, "*")
+		if static {
+			source = config.StaticBroker
+		}
+		name, value, _ := strings.Cut(setting, "=")
+		d.Configs = append(d.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, Source: kmsg.ConfigSource(source)})
+	}
+	return d
+}
+
+func TestExportKeepsAKafkasRetention(t *testing.T) {
+	f := func(broker, inEffect string, wantCluster, wantTopic settings) {
+		t.Helper()
+		s := newState()
+		s.noteKafkaBroker(described("replica.socket.timeout.ms=1 " + broker))
+		s.topics["t"] = topic{config: settings{}}
+		s.topicRetention["t"] = topicRetention(described(inEffect))
+		s.keepRetention()
+		if !maps.Equal(s.cluster.config, wantCluster) || !maps.Equal(s.topics["t"].config, wantTopic) || len(s.leftOut) > 0 {
+			t.Errorf("the cluster has %v, the topic has %v, and %q is left out", s.cluster.config, s.topics["t"].config, s.leftOut)
+		}
+	}
+	f("log.retention.hours=168", "retention.ms=604800000 retention.bytes=-1 cleanup.policy=delete", nil, nil)
+	f("*log.retention.hours=720", "retention.ms=2592000000", settings{"log.retention.ms": "2592000000"}, nil)
+	f("*log.retention.hours=720 *log.retention.minutes=2", "retention.ms=120000", settings{"log.retention.ms": "120000"}, nil)
+	f("*log.retention.hours=-1", "retention.ms=-1", settings{"log.retention.ms": "-1"}, nil)
+	f("*log.retention.bytes=1000 *log.cleanup.policy=compact", "retention.bytes=1000 cleanup.policy=compact",
+		settings{"log.retention.bytes": "1000", "log.cleanup.policy": "compact"}, nil)
+	f("*offsets.retention.minutes=43200", "", settings{"offsets.retention.minutes": "43200"}, nil)
+	f("", "retention.ms=-1 cleanup.policy=delete", nil, settings{"retention.ms": "-1"}) // the broker does not tell
+}
