@@ -304,12 +304,16 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 		if err != nil {
 			return err
 		}
+		leaderless := false
 		for _, l := range before {
-			if l.node < 0 && time.Now().Before(until) {
-				return kerr.CoordinatorNotAvailable
-			}
+			leaderless = leaderless || l.node < 0
 		}
-		if listed, err = c.src.adm.ListGroups(ctx); err != nil {
+		if leaderless && time.Now().Before(until) {
+			return kerr.CoordinatorNotAvailable
+		}
+		listed, err = clientutil.ListGroups(ctx, c.src.client)
+		expected := leaderless && errors.Is(err, kerr.CoordinatorNotAvailable) // the caller reports those partitions
+		if err != nil && !expected {
 			return err
 		}
 		coordinators, err = c.src.leaderships(ctx, offsetsTopic)

@@ -204,7 +204,7 @@ func (r *restorer) checkFinished(ctx context.Context, g Group) {
 // checkGroupTypes refuses a group whose name belongs to the other kind of group in the cluster.
 func (r *restorer) checkGroupTypes(ctx context.Context, groups []Group) error {
 	listed, _ := r.src.adm.ListGroups(ctx) // a conflict that this misses fails the commit
-	typeOf := clientutil.GroupTypes(ctx, r.src.adm)
+	typeOf := clientutil.GroupTypes(ctx, r.src.client)
 	for _, g := range groups {
 		if _, exists := listed[g.Group]; exists && typeOf(g.Group) != "" && g.Share != (typeOf(g.Group) == clientutil.Share) {
 			return fmt.Errorf("group %s is a %s group in the cluster, but not in the backup: delete it, or use --no-groups", g.Group, typeOf(g.Group))

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // elsewhere is a node whose groups are coordinated by another one.
@@ -22,8 +23,8 @@ func (elsewhere) Coordinate(_ string, _ kafka.GroupClient, _ kmsg.Request, done 
 	done(nil, kerr.NotCoordinator)
 }
 
-func (elsewhere) ListGroups(_ kafka.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
-	done(nil, nil)
+func (elsewhere) ListGroups(_ kafka.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+	done(nil, clientutil.Coverage{}, nil)
 }
 
 func (elsewhere) ConfiguredGroups() []string { return nil }

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 var _ kafka.Groups = (*Broker)(nil)
@@ -78,22 +79,24 @@ func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, 
 
 // ListGroups implements kafka.Groups. Partitions that this node does not lead any
 // more are another one's to list.
-func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
-	all := b.Groups.All()
+func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+	t := b.Store.View().Topics.Get(coordinator.OffsetsTopic)
 	var (
-		mu     sync.Mutex
-		left   = len(all) + 1
-		listed []kmsg.ListGroupsResponseGroup
-		failed error
+		mu      sync.Mutex
+		left    = t.Partitions + 1
+		listed  []kmsg.ListGroupsResponseGroup
+		covered = clientutil.Coverage{Partitions: t.Partitions}
+		failed  error
 	)
-	if t := b.Store.View().Topics.Get(coordinator.OffsetsTopic); b.leadsWithout(t) {
+	if b.leadsWithout(t) {
 		failed = kerr.CoordinatorLoadInProgress
 	}
-	settle := func(resp kmsg.Response, err error) {
+	settle := func(index int32, resp kmsg.Response, err error) {
 		mu.Lock()
 		if r, ok := resp.(*kmsg.ListGroupsResponse); ok && err == nil {
 			if err = kerr.ErrorForCode(r.ErrorCode); err == nil {
 				listed = append(listed, r.Groups...)
+				covered.Listed = append(covered.Listed, index)
 			}
 		}
 		if err != nil && err != kerr.NotCoordinator {
@@ -103,13 +106,17 @@ func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, do
 		last := left == 0
 		mu.Unlock()
 		if last {
-			done(listed, failed)
+			done(listed, covered, failed)
 		}
 	}
-	for _, co := range all {
-		co.Do(group.Client(c), req, settle)
+	for index := range t.Partitions {
+		if co := b.Groups.Of(index); co != nil {
+			co.Do(group.Client(c), req, func(resp kmsg.Response, err error) { settle(index, resp, err) })
+		} else {
+			settle(index, nil, kerr.NotCoordinator)
+		}
 	}
-	settle(nil, nil)
+	settle(-1, nil, nil)
 }
 
 // leadsWithout says whether this node was elected for a partition of

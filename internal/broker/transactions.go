@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/transactions"
 )
@@ -125,18 +126,20 @@ func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, co
 }
 
 // ListTransactions implements kafka.Transactions.
-func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, error) {
+func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, clientutil.Coverage, error) {
 	var mu sync.Mutex
 	var parts [][]txn.Summary
-	err := b.eachCoordinator(func(_ int32, c *transactions.Coordinator) error {
+	covered := clientutil.Coverage{Partitions: b.Store.View().Topics.Get(transactions.StateTopic).Partitions}
+	err := b.eachCoordinator(func(index int32, c *transactions.Coordinator) error {
 		found, err := c.Summarize(ctx, match)
 		if mu.Lock(); err == nil {
 			parts = append(parts, found)
+			covered.Listed = append(covered.Listed, index)
 		}
 		mu.Unlock()
 		return err
 	})
-	return slices.Concat(parts...), err
+	return slices.Concat(parts...), covered, err
 }
 
 // HoldCommits implements kafka.Transactions.

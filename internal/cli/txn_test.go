@@ -46,9 +46,18 @@ func TestTransactionCommands(t *testing.T) {
 		}
 	}
 	id, _, _ := producer.ProducerID(t.Context())
-	expect(0, "consume orders", "committed aborted open")
-	expect(0, "consume orders --isolation read_committed", "committed")
-	expect(0, "consume orders --isolation read_committed --group g --max 1", "committed")
+	const stops = "warning: partition 0 stops at offset 4, where a transaction is still open: raftsman txn list --topic orders shows it, and --isolation read_uncommitted reads on"
+	expect(0, "consume orders --isolation read_uncommitted", "committed aborted open")
+	expect(0, "consume orders", "committed "+stops)
+	expect(0, "consume orders --offset -4", "committed "+stops)
+	expect(0, "consume orders --offset 4", stops)
+	expect(0, "consume orders --until 3", "committed")
+	expect(0, "consume orders --group g --max 1", "committed")
+	expect(0, "group config set q share.auto.offset.reset=earliest", "")
+	out := expectCommand(t, "consume orders --share-group q --timeout 3s", exitcode.Failed, "the transaction at offset 4")
+	if out != "committed\n" {
+		t.Errorf("a share group's member prints %q", out)
+	}
 	expect(exitcode.Usage, "consume orders --isolation serializable", "read_committed")
 	expect(0, "txn list --open", "billing Ongoing")
 	expect(0, "txn list --topic orders", fmt.Sprintf("0 4 %d 2 billing", id))
@@ -59,8 +68,10 @@ func TestTransactionCommands(t *testing.T) {
 	}
 	expect(0, "txn abort --yes billing", "no open transaction")
 	expect(0, "txn list --topic orders -o json", "[]")
-	expect(0, "consume orders --isolation read_committed", "committed")
-	expect(0, "consume orders --offset 4", "open")
+	expect(0, "consume orders", "committed")
+	expect(0, "consume orders --offset 4 --isolation read_uncommitted", "open")
+	expectLine(t, 0, "plain\n", "produce orders")
+	expect(0, "consume orders --share-group q --max 1", "plain")
 	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the aborted transaction commits")
 	}

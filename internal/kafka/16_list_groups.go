@@ -25,7 +25,7 @@ func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGrou
 		x.silence()
 		return
 	}
-	s.backend.ListGroups(x.groupClient(), req, func(groups []kmsg.ListGroupsResponseGroup, err error) {
+	s.backend.ListGroups(x.groupClient(), req, func(groups []kmsg.ListGroupsResponseGroup, covered clientutil.Coverage, err error) {
 		defer s.endListing()
 		if err != nil {
 			s.partitionFailed(x, "", err)
@@ -43,6 +43,7 @@ func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGrou
 		}
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode, resp.Groups = codeOf(err), groups
+		covered.Tell(&req.UnknownTags, &resp.UnknownTags)
 		x.reply(resp)
 	})
 }

@@ -78,11 +78,12 @@ func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTr
 	}
 	slices.Sort(req.ProducerIDFilters)
 	now := s.now().UnixMilli()
-	found, err := s.opts.Transactions.ListTransactions(ctx, func(t txn.State) bool {
+	found, covered, err := s.opts.Transactions.ListTransactions(ctx, func(t txn.State) bool {
 		_, listed := slices.BinarySearch(req.ProducerIDFilters, t.Producer.ID)
 		return (len(req.StateFilters) == 0 || phases[t.Phase]) && (len(req.ProducerIDFilters) == 0 || listed) &&
 			(req.DurationFilterMillis < 0 || now-t.Started > req.DurationFilterMillis)
 	})
+	covered.Tell(&req.UnknownTags, &resp.UnknownTags)
 	found = slices.DeleteFunc(found, func(t txn.Summary) bool {
 		return !named(t.ID) || !x.sees(x.api.rule.transaction, auth.TransactionalID(t.ID))
 	})

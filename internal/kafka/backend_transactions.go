@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Transactions is what the transactional APIs ask of a node. Methods block until their result is
@@ -33,7 +34,7 @@ type Transactions interface {
 	AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error
 
 	// These concern all coordinators on this node.
-	ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, error)
+	ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, clientutil.Coverage, error)
 	HoldCommits(ctx context.Context, h txn.Hold) ([]txn.Quiet, error)
 
 	// HoldCompaction concerns the replicas on this node, and answers for those that lead.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Groups is the part of a Backend that coordinates consumer groups.
@@ -30,8 +31,8 @@ type Groups interface {
 	Coordinate(group string, c GroupClient, req kmsg.Request, done func(kmsg.Response, error))
 
 	// ListGroups hands the request to every coordinator on this node; done gets
-	// all groups that match, and the error of those that could not tell.
-	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error))
+	// all groups that match, the partitions that they come from, and the error of those that could not tell.
+	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error))
 
 	// ConfiguredGroups names the groups that have configurations of their own, in order.
 	ConfiguredGroups() []string

@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // longListing is a backend whose list of groups takes 2 MB.
 type longListing struct{ *memBackend }
 
-func (longListing) ListGroups(_ GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
-	done(slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 20_000)}}, 100), nil)
+func (longListing) ListGroups(_ GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+	done(slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 20_000)}}, 100), clientutil.Coverage{}, nil)
 }
 
 func TestLargeListingsDoNotPileUp(t *testing.T) {

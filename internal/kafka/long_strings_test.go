@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // overlongGroup is a backend with a name that no response can hold.
 type overlongGroup struct{ *memBackend }
 
-func (overlongGroup) ListGroups(_ GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
-	done([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", MaxString+1)}}, nil)
+func (overlongGroup) ListGroups(_ GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+	done([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", MaxString+1)}}, clientutil.Coverage{}, nil)
 }
 
 func TestNamesAreNeverShortened(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // memGroups coordinates all groups with one machine whose writes are stored at
@@ -92,13 +93,13 @@ func (g *memGroups) pass(d time.Duration) {
 	}
 }
 
-func (g *memGroups) ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
+func (g *memGroups) ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
 	g.Coordinate("", c, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			done(nil, err)
+			done(nil, clientutil.Coverage{}, err)
 			return
 		}
-		done(resp.(*kmsg.ListGroupsResponse).Groups, nil)
+		done(resp.(*kmsg.ListGroupsResponse).Groups, clientutil.Coverage{}, nil)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // fencing is a coordinator with the id "tx", which has fenced every producer. internal/testkit/testcluster
@@ -45,13 +46,13 @@ func (fencing) CommitInTransaction(_ context.Context, _ Transactor, _ GroupClien
 	done(nil, kerr.TransactionAbortable)
 }
 
-func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (found []txn.Summary, _ error) {
+func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (found []txn.Summary, _ clientutil.Coverage, _ error) {
 	for id, s := range map[string]txn.State{"tx": ongoing, "txt": ongoing, "idle": {Phase: txn.Empty}} {
 		if match(s) {
 			found = append(found, txn.Summary{ID: id, ProducerID: s.Producer.ID, Phase: s.Phase})
 		}
 	}
-	return found, nil
+	return found, clientutil.Coverage{}, nil
 }
 
 // since is a code from a version on, and another before it.

@@ -135,7 +135,7 @@ func (Edge) EnumDescriptor() ([]byte, []int) {
 type Isolation int32
 
 const (
-	Isolation_ISOLATION_UNSPECIFIED      Isolation = 0 // read uncommitted
+	Isolation_ISOLATION_UNSPECIFIED      Isolation = 0 // read committed
 	Isolation_ISOLATION_READ_UNCOMMITTED Isolation = 1 // also the records of open and aborted transactions
 	// No records of aborted transactions, and a partition ends before its oldest open one.
 	Isolation_ISOLATION_READ_COMMITTED Isolation = 2

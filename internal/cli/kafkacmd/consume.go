@@ -60,9 +60,12 @@ consumer group, commits what it has printed, and runs until it is interrupted. W
 --group it commits nothing. On a terminal, control characters are shown as escapes; a pipe
 or a file gets every byte.
 
+The command leaves out the records of aborted transactions. It stops before a partition's
+first open transaction, and says so. With --follow or a group it waits there.
+
 With --share-group the command takes records from a queue. It accepts each record after
 printing it, and releases those that it has not printed. The group's settings decide where
-it starts and what it sees of transactions. It waits for records indefinitely, unless you
+it starts. It accepts aborted records unprinted. It waits for records indefinitely, unless you
 give --timeout. Use --max instead of piping to head: a record in a pipe counts as printed.
 Each release counts towards the delivery limit, so repeated failures to print discard
 records unless the group has a dead-letter topic.
@@ -111,7 +114,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "without --follow: how long to wait for the next record before giving up")
 	f.StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group")
 	f.StringVar(&c.shareGroup, "share-group", "", "read as a member of this share group")
-	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
+	f.StringVar(&c.isolation, "isolation", readCommitted, "read_committed, or read_uncommitted to print the records of aborted and open transactions too")
 	f.BoolVar(&c.decode, "decode", false, "show keys and values that have a schema as JSON; --schema-registry implies it")
 	cmdutil.Shortcut(f, "from-beginning", "offset", "start")
 	cmdutil.Shortcut(f, "json", "format", "json")
@@ -210,6 +213,7 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
+	spans.warnOfOpenTransactions(cmd.ErrOrStderr(), topic)
 	spans.DropEmpty()
 	if len(spans) == 0 {
 		return nil

@@ -35,7 +35,6 @@ var notWithShareGroup = []struct{ flag, why string }{
 	{"partition", "the group assigns the partitions"},
 	{"until", "a group runs until it is interrupted; use --max to stop it"},
 	{"offset", "all members share one position; set it with raftsman group reset --share"},
-	{"isolation", "set the group's share.isolation.level with raftsman group config set"},
 	{"key", noFilter}, {"value", noFilter}, {"header", noFilter},
 }
 
@@ -71,16 +70,23 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	p := c.printing(cmd)
 	polling, endPolling := context.WithCancel(cmd.Context())
 	defer endPolling()
+	side, err := c.kafka.Connect(cmd) // it connects at the first transactional record
+	if err != nil {
+		return err
+	}
+	defer side.Close()
+	outcomes := &clientutil.Outcomes{Client: side}
 	m := &shareMember{topic: topic, endPolling: endPolling, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
+		if hidden, err := c.hides(cmd, outcomes, r); hidden || err != nil {
+			return false, err
+		}
 		enough, err := p.record(cmd.Context(), r)
 		if failed := p.out.Flush(); failed != nil {
 			err = fmt.Errorf("write: %w", failed)
 		}
 		return enough, err
 	}}
-	if cmd.Flags().Changed("timeout") && !c.follow {
-		m.timeout = c.Timeout
-	}
+	m.timeout = c.shareTimeout(cmd)
 	opts := []kgo.Opt{
 		kgo.ConsumeTopics(topic), kgo.ShareGroup(c.shareGroup), kgo.WithHooks(m),
 		kgo.ShareAckCallback(m.acknowledged), kgo.FetchMaxWait(200 * time.Millisecond),
@@ -95,6 +101,33 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		err = m.run(polling)
 	}
 	return cmp.Or(err, p.end())
+}
+
+// hides reports whether a record was aborted, and is not to be printed. By default a share group delivers those
+// too, and the records of open transactions, for whose end this waits.
+func (c *ConsumeFlags) hides(cmd *cobra.Command, outcomes *clientutil.Outcomes, r *kgo.Record) (bool, error) {
+	if !c.committed() || !r.Attrs.IsTransactional() {
+		return false, nil
+	}
+	ctx := cmd.Context()
+	if timeout := c.shareTimeout(cmd); timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	aborted, err := outcomes.Aborted(ctx, r)
+	if err != nil {
+		return false, fmt.Errorf("wait for the end of the transaction at offset %d of partition %d (raftsman txn list --open): %w", r.Offset, r.Partition, err)
+	}
+	return aborted, nil
+}
+
+// shareTimeout is how long a share group's member waits for a record; 0 is no limit.
+func (c *ConsumeFlags) shareTimeout(cmd *cobra.Command) time.Duration {
+	if cmd.Flags().Changed("timeout") && !c.follow {
+		return c.Timeout
+	}
+	return 0
 }
 
 // A shareMember prints records before they are polled, because a poll starts the next fetch. Records

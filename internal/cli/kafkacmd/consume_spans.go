@@ -3,6 +3,8 @@ package kafkacmd
 import (
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -13,10 +15,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // span is what to read of a partition: from start to before end.
-type span struct{ start, End int64 }
+type span struct {
+	start, End int64
+	open       bool // an open transaction begins at End, and has cut the span short
+}
 
 type Spans map[int32]span
 
@@ -39,32 +45,63 @@ func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string
 	if err != nil {
 		return nil, err
 	}
-	if c.committed() {
-		if from.Ends, err = adm.ListCommittedOffsets(ctx, topic); err != nil {
-			return nil, fmt.Errorf("get the last stable offsets of %s: %w", topic, err)
-		}
-	}
 	to := from
 	if c.to != nil && c.to.Kind == clientutil.ToTime {
 		if to, err = limitsOf(ctx, adm, *c.to, []string{topic}); err != nil {
 			return nil, err
 		}
-		if c.committed() {
-			to.Ends = from.Ends
+	}
+	stable := to.Ends
+	if c.committed() {
+		if stable, err = adm.ListCommittedOffsets(ctx, topic); err != nil {
+			return nil, fmt.Errorf("get the last stable offsets of %s: %w", topic, err)
 		}
 	}
 	all := make(Spans, len(wanted))
 	for _, p := range wanted {
 		s, err := c.span(from, to, topic, p)
+		if err == nil && c.committed() {
+			s, err = c.committedPart(s, to, stable, topic, p)
+		}
 		if err != nil {
 			return nil, err
-		}
-		if c.committed() && !c.follow { // a time may lie in an open transaction
-			s.End = min(s.End, *clientutil.Offset(from.Ends, topic, p))
 		}
 		all[p] = s
 	}
 	return all, nil
+}
+
+// committedPart narrows a span to what precedes the partition's first open transaction.
+func (c *ConsumeFlags) committedPart(s span, limits clientutil.Limits, stable kadm.ListedOffsets, topic string, partition int32) (span, error) {
+	lastStable := clientutil.Offset(stable, topic, partition)
+	if lastStable == nil {
+		return s, fmt.Errorf("partition %d of topic %q does not report its last stable offset; see raftsman cluster health", partition, topic)
+	}
+	if !clientutil.EndsAtOpenTransaction(limits.Ends, stable, topic, partition) {
+		return s, nil
+	}
+	if c.From.Kind == clientutil.ToLatest || c.From.Kind == clientutil.ToTail { // these count from the end
+		limits.Ends = stable
+		var err error
+		if s.start, err = limits.Place(c.From, topic, partition); err != nil {
+			return s, err
+		}
+	}
+	if !c.follow && *lastStable < s.End {
+		s.open = s.start < s.End
+		s.End = *lastStable
+	}
+	return s, nil
+}
+
+// warnOfOpenTransactions says where the reading will stop early.
+func (s Spans) warnOfOpenTransactions(notes io.Writer, topic string) {
+	for _, p := range slices.Sorted(maps.Keys(s)) {
+		if s[p].open {
+			output.Warnf(notes, "partition %d stops at offset %d, where a transaction is still open: raftsman txn list --topic %s shows it, and --isolation %s reads on",
+				p, s[p].End, suggest.Operand(topic), readUncommitted)
+		}
+	}
 }
 
 // span is what to read of one partition. What is gone already is left out; one
@@ -132,7 +169,7 @@ func (s Spans) skip(ctx context.Context, client *kgo.Client, topic string, commi
 	}
 	clientutil.Skip(ctx, client, topic, next, committed)
 	for p, start := range next {
-		s[p] = span{start, s[p].End}
+		s[p] = span{start: start, End: s[p].End}
 	}
 	s.DropEmpty()
 }

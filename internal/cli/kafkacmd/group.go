@@ -57,11 +57,11 @@ func newGroupList() *cobra.Command {
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return view.Run(cmd, kafka.LookWith(cmd, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (output.Frame, error) {
-				listed, err := adm.ListGroups(ctx, states...)
+				listed, err := clientutil.ListGroups(ctx, client, states...)
 				if err != nil {
 					return output.Frame{}, fmt.Errorf("list groups: %w", err)
 				}
-				groups, typeOf := []listedGroup{}, clientutil.GroupTypes(ctx, adm)
+				groups, typeOf := []listedGroup{}, clientutil.GroupTypes(ctx, client)
 				for _, g := range listed.Sorted() {
 					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator, typeOf(g.Group)}})
 				}

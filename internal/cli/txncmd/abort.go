@@ -54,8 +54,8 @@ state. Abort it with --topic and --producer.`,
 			}
 			if !confirm.Given() {
 				var open aborted
-				err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
-					open, err = findOpen(ctx, adm, args, topic, producer)
+				err := kafka.AdminWith(cmd, nil, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) (err error) {
+					open, err = findOpen(ctx, client, args, topic, producer)
 					return err
 				})
 				if err != nil {
@@ -68,12 +68,12 @@ state. Abort it with --topic and --producer.`,
 					return err
 				}
 			}
-			return kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {
+			return kafka.AdminWith(cmd, nil, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) (err error) {
 				var a aborted
 				if byID {
 					a, err = abortID(ctx, client, args[0])
 				} else {
-					a, err = abortOrphan(ctx, adm, topic, producer)
+					a, err = abortOrphan(ctx, client, topic, producer)
 				}
 				if err != nil {
 					return err
@@ -108,13 +108,13 @@ func (a aborted) question() string {
 }
 
 // findOpen returns what the command would abort: by the id in args, or else by topic and producer.
-func findOpen(ctx context.Context, adm *kadm.Client, args []string, topic string, producer int64) (aborted, error) {
+func findOpen(ctx context.Context, client *kgo.Client, args []string, topic string, producer int64) (aborted, error) {
 	if len(args) == 1 {
-		t, err := clientutil.DescribeTransaction(ctx, adm, args[0])
+		t, err := clientutil.DescribeTransaction(ctx, kadm.NewClient(client), args[0])
 		return aborted{ID: args[0], Producer: t.Producer, Partitions: t.Partitions}, err
 	}
 	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
-	open, err := findOrphan(ctx, adm, topic, producer)
+	open, err := findOrphan(ctx, client, topic, producer)
 	for _, o := range open {
 		a.Partitions[topic] = append(a.Partitions[topic], o.Partition)
 	}
@@ -130,8 +130,8 @@ func abortID(ctx context.Context, client *kgo.Client, id string) (aborted, error
 }
 
 // findOrphan returns a producer's open transactions in a topic, and fails if anything else may still end them.
-func findOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) ([]openTransaction, error) {
-	open, err := openIn(ctx, adm, topic)
+func findOrphan(ctx context.Context, client *kgo.Client, topic string, producer int64) ([]openTransaction, error) {
+	open, err := openIn(ctx, client, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -145,14 +145,14 @@ func findOrphan(ctx context.Context, adm *kadm.Client, topic string, producer in
 	return open, nil
 }
 
-func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) (aborted, error) {
+func abortOrphan(ctx context.Context, client *kgo.Client, topic string, producer int64) (aborted, error) {
 	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
-	open, err := findOrphan(ctx, adm, topic, producer)
+	open, err := findOrphan(ctx, client, topic, producer)
 	if err != nil {
 		return a, err
 	}
 	for _, o := range open {
-		written, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: producer, ProducerEpoch: o.Epoch, CoordinatorEpoch: -1, Topics: kadm.TopicsSet{topic: {o.Partition: {}}}})
+		written, err := kadm.NewClient(client).WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: producer, ProducerEpoch: o.Epoch, CoordinatorEpoch: -1, Topics: kadm.TopicsSet{topic: {o.Partition: {}}}})
 		err = clientutil.FirstShardError(err)
 		written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
@@ -32,12 +33,12 @@ consumers wait there.`,
   raftsman txn list --topic orders`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
+			return view.Run(cmd, kafka.LookWith(cmd, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) (output.Frame, error) {
 				if topic != "" {
-					all, err := openIn(ctx, adm, topic)
+					all, err := openIn(ctx, client, topic)
 					return output.Frame{Value: all, Table: func(w io.Writer) { openTable(w, all) }}, err
 				}
-				all, err := clientutil.ListTransactions(ctx, adm, nil, open)
+				all, err := clientutil.ListTransactions(ctx, client, nil, open)
 				return output.Frame{Value: all, Table: func(w io.Writer) { listTable(w, all) }}, err
 			}), nil)
 		},
@@ -73,7 +74,8 @@ type openTransaction struct {
 	Mirrored bool `json:"mirrored,omitempty"`
 }
 
-func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransaction, error) {
+func openIn(ctx context.Context, client *kgo.Client, topic string) ([]openTransaction, error) {
+	adm := kadm.NewClient(client)
 	t, err := cmdutil.TopicMetadata(ctx, adm, topic)
 	if err != nil {
 		return nil, err
@@ -95,7 +97,7 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 	if len(all) == 0 {
 		return all, nil
 	}
-	known, err := clientutil.ListTransactions(ctx, adm, producers, true)
+	known, err := clientutil.ListTransactions(ctx, client, producers, true)
 	for i, o := range all {
 		if at := slices.IndexFunc(known, func(t clientutil.Transaction) bool {
 			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)

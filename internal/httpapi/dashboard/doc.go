@@ -10,7 +10,7 @@
 //	GET /api/dashboard/offsets   ?topic=NAME: where its partitions begin and end
 //	GET /api/dashboard/groups    consumer groups with their lag
 //	GET /api/dashboard/group     ?name=NAME: one of them, with members and partitions
-//	GET /api/dashboard/records   ?topic=NAME&partition=N&count=N&isolation=read_committed: a topic's last records
+//	GET /api/dashboard/records   ?topic=NAME&partition=N&count=N&isolation=read_uncommitted: a topic's last records
 //	                             ?topic=NAME&count=N&dead_letters_of=GROUP: a group's last dead letters in it
 //	GET /api/dashboard/history   this node's figures of the last 15 minutes, for the other nodes
 //	GET /api/dashboard/hour      the same for the last hour, with fewer samples

@@ -93,14 +93,14 @@ func (k *kafkaSide) groups(ctx context.Context) (any, error) {
 	var reports map[string][]progress.Topic
 	var asking sync.WaitGroup
 	asking.Go(func() { reports = clientutil.AllProgress(ctx, k.client) })
-	listed, err := adm.ListGroups(ctx)
+	listed, err := clientutil.ListGroups(ctx, k.client)
 	asking.Wait()
 	if err != nil && len(listed) == 0 {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
 	all := Groups{At: k.now().UnixMilli(), Total: len(listed), Groups: []Group{}}
 	if err != nil {
-		all.Failed = "some nodes did not list their groups: " + err.Error()
+		all.Failed = "Groups are missing from this list: " + err.Error()
 	}
 	for _, g := range listed.Sorted() {
 		if len(all.Groups) < maxGroups {

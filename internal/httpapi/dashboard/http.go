@@ -143,9 +143,9 @@ func number(r *http.Request, name string, without, least, most int) (int, error)
 
 func isolation(r *http.Request) (kgo.IsolationLevel, error) {
 	switch r.URL.Query().Get("isolation") {
-	case "", "read_uncommitted":
+	case "read_uncommitted":
 		return kgo.ReadUncommitted(), nil
-	case "read_committed":
+	case "", "read_committed":
 		return kgo.ReadCommitted(), nil
 	}
 	return kgo.ReadUncommitted(), errors.New("isolation must be read_uncommitted or read_committed")

@@ -64,13 +64,14 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 	adm := kadm.NewClient(client) // not the shared one, since a search by time may wait for tiered storage
 	limits, err := clientutil.LimitsOf(ctx, adm, from, []string{in.Topic})
 	written := limits.Ends[in.Topic]
-	if err == nil && in.Committed {
+	committed := in.Committed == nil || *in.Committed
+	if err == nil && committed {
 		limits.Ends, err = adm.ListCommittedOffsets(ctx, in.Topic)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s := &scan{k: k, client: client, topic: t, committed: in.Committed, follow: in.Follow, first: map[int32]int64{}, end: map[int32]int64{}}
+	s := &scan{k: k, client: client, topic: t, committed: committed, follow: in.Follow, first: map[int32]int64{}, end: map[int32]int64{}}
 	s.grows = in.Follow && in.Partition == nil
 	for p := range t.Partitions {
 		if in.Partition != nil && p != *in.Partition {

@@ -41,9 +41,9 @@ type searchRequest struct {
 	Key       string          `json:"key"`
 	Value     string          `json:"value"`
 	Header    string          `json:"header"`
-	Field     string          `json:"field"`  // conditions on the value's fields
-	Export    string          `json:"export"` // one of exportFormats: send all matches, whole, as parts of a file
-	Committed bool            `json:"read_committed"`
+	Field     string          `json:"field"`          // conditions on the value's fields
+	Export    string          `json:"export"`         // one of exportFormats: send all matches, whole, as parts of a file
+	Committed *bool           `json:"read_committed"` // default: true
 	Follow    bool            `json:"follow"`
 	Limit     int             `json:"limit"`     // of matches
 	MaxBytes  int64           `json:"max_bytes"` // to read

@@ -79,11 +79,11 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 		// Before the ends, or in a busy topic every partition would seem to have newer records.
 		latest = listLatestTimes(ctx, adm, topic)
 	}
-	list := adm.ListEndOffsets
-	if level == kgo.ReadCommitted() {
-		list = adm.ListCommittedOffsets
+	written, err := adm.ListEndOffsets(ctx, topic)
+	ends := written
+	if level == kgo.ReadCommitted() && len(written) > 0 {
+		ends, err = adm.ListCommittedOffsets(ctx, topic)
 	}
-	ends, err := list(ctx, topic)
 	if err != nil && len(ends) == 0 {
 		if !slices.ContainsFunc(details.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader >= 0 }) {
 			return nil, fmt.Errorf("no partition of topic %q has a leader", topic)
@@ -100,6 +100,11 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 			unread++
 		case *start < *end:
 			stretches[index] = &stretch{start: *start, from: *end}
+		}
+	}
+	for _, index := range details.Partitions.Numbers() {
+		if (partition < 0 || index == partition) && clientutil.EndsAtOpenTransaction(written, ends, topic, index) {
+			found.Cut = "newer records are not shown, because a transaction before them is still open"
 		}
 	}
 	t := tailing{kafkaSide: k, topic: topic, count: count, level: level, found: found}

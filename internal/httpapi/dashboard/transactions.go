@@ -11,11 +11,10 @@ import (
 
 // transactions lists the transactional ids, or only those with an open transaction.
 func (k *kafkaSide) transactions(ctx context.Context, open bool) (any, error) {
-	adm, err := k.admin()
-	if err != nil {
+	if _, err := k.admin(); err != nil { // it opens the client
 		return nil, err
 	}
-	return clientutil.ListTransactions(ctx, adm, nil, open)
+	return clientutil.ListTransactions(ctx, k.client, nil, open)
 }
 
 // transactions leaves out the ids and the topics that the viewer may not describe.

@@ -222,7 +222,7 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 	late := time.AfterFunc(firstReply, stop)
 	defer late.Stop()
 	stream, err := client.Consume(slow, forwarded(ctx, &v1.ConsumeRequest{
-		Topic: r.topic, Partitions: parts, Text: r.text, Isolation: r.level,
+		Topic: r.topic, Partitions: parts, Text: r.text, Isolation: spelledOut(r.level),
 		Position: &v1.Position{From: &v1.Position_Offsets{Offsets: &v1.Offsets{Offsets: r.positions(parts)}}},
 	}, r.hops))
 	if err != nil {

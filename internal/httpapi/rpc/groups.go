@@ -20,7 +20,7 @@ type groups struct{ g *Gateway }
 
 // ListGroups implements the service.
 func (h groups) ListGroups(ctx context.Context, _ *connect.Request[v1.ListGroupsRequest]) (*connect.Response[v1.ListGroupsResponse], error) {
-	listed, err := settled(ctx, func() (kadm.ListedGroups, error) { return h.g.admin.ListGroups(ctx) })
+	listed, err := settled(ctx, func() (kadm.ListedGroups, error) { return clientutil.ListGroups(ctx, h.g.admin.kgo) })
 	if err != nil {
 		return nil, err
 	}

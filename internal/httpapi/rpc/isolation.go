@@ -21,7 +21,12 @@ func checkIsolation(level v1.Isolation) error {
 	return nil
 }
 
-func committedOnly(level v1.Isolation) bool { return level == v1.Isolation_ISOLATION_READ_COMMITTED }
+func committedOnly(level v1.Isolation) bool { return level != v1.Isolation_ISOLATION_READ_UNCOMMITTED }
+
+// spelledOut names the default for another node, whose release may have another default.
+func spelledOut(level v1.Isolation) v1.Isolation {
+	return cmp.Or(level, v1.Isolation_ISOLATION_READ_COMMITTED)
+}
 
 // endsAt lists where readers with an isolation level stop.
 func (g *Gateway) endsAt(level v1.Isolation) lister {

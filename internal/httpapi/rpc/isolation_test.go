@@ -19,7 +19,11 @@ import (
 // isolation reads interleaved transactions from the replicas, from a node without one, and
 // through the gateway.
 func isolation(t *testing.T, c *testcluster.Cluster) {
-	const topic, committed = "isolated", v1.Isolation_ISOLATION_READ_COMMITTED
+	const (
+		topic       = "isolated"
+		committed   = v1.Isolation_ISOLATION_UNSPECIFIED // the default
+		uncommitted = v1.Isolation_ISOLATION_READ_UNCOMMITTED
+	)
 	ctx, first := t.Context(), dial(t, c.Member(1).Node.HTTPAddr())
 	create(t, first, topic, 1)
 	must := func(err error) {
@@ -42,7 +46,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 	}
 	end := func(p *kgo.Client, how kgo.TransactionEndTry, marker int64) {
 		must(p.EndTransaction(ctx, how))
-		testwait.True(t, "the marker", func() bool { return offsets(first, 0, nil).End == marker+1 })
+		testwait.True(t, "the marker", func() bool { return offsets(first, uncommitted, nil).End == marker+1 })
 	}
 	p, q := producer("p"), producer("q")
 	begin(p, "0 aborted")
@@ -62,7 +66,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 		doors[fmt.Sprint("node ", id)] = dial(t, c.Member(id).Node.HTTPAddr())
 	}
 	for name, cl := range doors {
-		want(t, name, consume(t, cl, &v1.ConsumeRequest{Topic: topic, UntilEnd: true}), "0 aborted", "1", "3", "6 aborted", "7 open")
+		want(t, name, consume(t, cl, &v1.ConsumeRequest{Topic: topic, UntilEnd: true, Isolation: uncommitted}), "0 aborted", "1", "3", "6 aborted", "7 open")
 		want(t, name, consume(t, cl, &v1.ConsumeRequest{Topic: topic, UntilEnd: true, Isolation: committed}), "1", "3")
 		for _, from := range []*v1.Position{
 			{From: &v1.Position_Offset{Offset: 4}}, // only markers and an aborted record follow
@@ -78,7 +82,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 			})
 		}
 		soon := timestamppb.New(late.AsTime().Add(-time.Minute))
-		if all, stable := offsets(cl, 0, soon), offsets(cl, committed, soon); all.End != 9 || all.GetAtTime() != 7 || stable.End != 7 || stable.AtTime != nil {
+		if all, stable := offsets(cl, uncommitted, soon), offsets(cl, committed, soon); all.End != 9 || all.GetAtTime() != 7 || stable.End != 7 || stable.AtTime != nil {
 			t.Errorf("%s: offsets %v, and committed %v", name, all, stable)
 		}
 	}
@@ -87,7 +91,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 	}
 
 	stream, err := doors["gateway"].Consume(ctx, connect.NewRequest(&v1.ConsumeRequest{
-		Topic: topic, Isolation: committed, MaxRecords: 1, Position: &v1.Position{From: &v1.Position_Offset{Offset: 7}},
+		Topic: topic, Isolation: v1.Isolation_ISOLATION_READ_COMMITTED, MaxRecords: 1, Position: &v1.Position{From: &v1.Position_Offset{Offset: 7}},
 	}))
 	must(err)
 	defer stream.Close()

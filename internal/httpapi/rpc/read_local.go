@@ -83,7 +83,7 @@ func (r *reading) readError(ctx context.Context, p *kmsg.FetchResponseTopicParti
 	if err := kerr.ErrorForCode(p.ErrorCode); !errors.Is(err, kerr.OffsetNotAvailable) {
 		return err
 	}
-	ends, err := r.g.ends(ctx, r.topic, map[int32]int64{p.Partition: from}, v1.Isolation_ISOLATION_UNSPECIFIED)
+	ends, err := r.g.ends(ctx, r.topic, map[int32]int64{p.Partition: from}, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
 	if end, known := ends[p.Partition]; err == nil && known && from > end {
 		if end, ok := r.g.admin.confirmedEnd(ctx, r.topic, p.Partition); ok && from > end {
 			return kerr.OffsetOutOfRange

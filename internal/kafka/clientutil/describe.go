@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The types of group. The first two are also the values of a consumer's group.protocol.
@@ -115,8 +117,10 @@ func partitionsOf(set kadm.TopicsSet) map[string][]int32 {
 
 // GroupTypes returns a function that tells the type of a listed group. It says "" where a node
 // does not answer.
-func GroupTypes(ctx context.Context, adm *kadm.Client) func(group string) string {
-	others, err := adm.ListGroupsByType(ctx, []string{Consumer, Share})
+func GroupTypes(ctx context.Context, client *kgo.Client) func(group string) string {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.TypesFilter = []string{Consumer, Share}
+	others, err := listGroups(ctx, client, req)
 	return func(group string) string {
 		switch g, listed := others[group]; {
 		case g.ProtocolType == Share:

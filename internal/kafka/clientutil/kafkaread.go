@@ -63,3 +63,11 @@ func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]
 		}
 	}
 }
+
+// EndsAtOpenTransaction reports whether a partition has records after its last stable offset. The ends in written
+// must have been listed first, or a new record could pass for one that a transaction holds back.
+func EndsAtOpenTransaction(written, stable kadm.ListedOffsets, topic string, partition int32) bool {
+	end := Offset(written, topic, partition)
+	lastStable := Offset(stable, topic, partition)
+	return end != nil && lastStable != nil && *lastStable < *end
+}

@@ -81,19 +81,19 @@ func FirstShardError(err error) error {
 // describedAtOnce bounds a request.
 const describedAtOnce = 1000
 
-// ListTransactions describes the ids of some producers, or with nil of all.
-func ListTransactions(ctx context.Context, adm *kadm.Client, producers []int64, open bool) ([]Transaction, error) {
+// ListTransactions describes the ids of some producers, or with nil of all. It fails if a part is missing.
+func ListTransactions(ctx context.Context, client *kgo.Client, producers []int64, open bool) ([]Transaction, error) {
 	var states []string
 	if open {
 		states = openStates
 	}
-	listed, err := adm.ListTransactions(ctx, producers, states)
+	listed, err := listTransactionalIDs(ctx, client, producers, states)
 	if err != nil {
-		return nil, fmt.Errorf("list transactions: %w", FirstShardError(err))
+		return nil, fmt.Errorf("list transactions: %w", err)
 	}
 	all := []Transaction{}
-	for ids := range slices.Chunk(listed.TransactionalIDs(), describedAtOnce) {
-		described, err := describeTransactions(ctx, adm, ids...)
+	for ids := range slices.Chunk(listed, describedAtOnce) {
+		described, err := describeTransactions(ctx, kadm.NewClient(client), ids...)
 		if err != nil {
 			return nil, fmt.Errorf("describe transactions: %w", err)
 		}

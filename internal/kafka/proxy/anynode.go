@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -129,14 +131,18 @@ func limitOf(req kmsg.Request) time.Duration {
 	return anyLimit
 }
 
-// allNodes asks all nodes that are there, and hands each answer over.
-func (s *session) allNodes(call *kafka.Call, request func(node int32) kmsg.Request, each func(node int32, resp kmsg.Response, err error)) {
+// errDown stands for the response of a node that the gateway does not reach, or has lost while it waited.
+var errDown = errors.New("the node is down")
+
+// allNodes asks all nodes, and hands each answer over. A node that is down counts while the cluster lists it.
+func (s *session) allNodes(call *kafka.Call, req kmsg.Request, each func(node int32, resp kmsg.Response, err error)) {
 	hctx, cancel := context.WithTimeout(s.ctx, homeLimit)
 	_, err := s.g.view.awaitHome(hctx)
 	s.g.view.awaitListed(hctx)
 	cancel()
-	if err != nil {
-		each(-1, nil, err)
+	nodes := s.g.view.upOrListed()
+	if err != nil || len(nodes) == 0 {
+		each(-1, nil, errNoNode)
 		return
 	}
 	type answer struct {
@@ -144,11 +150,14 @@ func (s *session) allNodes(call *kafka.Call, request func(node int32) kmsg.Reque
 		resp kmsg.Response
 		err  error
 	}
-	nodes := s.g.view.up()
 	ch := make(chan answer, len(nodes))
 	for _, node := range nodes {
+		if _, there := s.g.view.address(node); !there {
+			ch <- answer{node: node, err: errDown}
+			continue
+		}
 		s.go_(func() {
-			resp, err := s.ask(node, request(node), call.ClientID(), anyLimit)
+			resp, err := s.ask(node, req, call.ClientID(), anyLimit)
 			ch <- answer{node, resp, err}
 		})
 	}
@@ -159,10 +168,22 @@ func (s *session) allNodes(call *kafka.Call, request func(node int32) kmsg.Reque
 	slices.SortFunc(answers, func(a, b answer) int { return int(a.node - b.node) })
 	for _, a := range answers {
 		if _, there := s.g.view.address(a.node); a.err != nil && !there {
-			continue // it was lost meanwhile
+			a.err = errDown
 		}
 		each(a.node, a.resp, a.err)
 	}
+}
+
+// listingCode is the error code of a listing that the nodes' responses make up.
+func listingCode(tally *clientutil.Tally) int16 {
+	err := tally.Err()
+	if err == nil {
+		return 0
+	}
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
+		return refusal.Code
+	}
+	return kerr.CoordinatorNotAvailable.Code
 }
 
 // rewriteMetadata makes the nodes one broker, after it has taken in what they say.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -259,20 +260,23 @@ func (s *session) deleteGroups(call *kafka.Call, req *kmsg.DeleteGroupsRequest) 
 	call.Reply(resp)
 }
 
-// listGroups lists the groups of all nodes that are there: those of the others have
-// other coordinators, or will have.
+// firstFlexibleListGroups is the first version that has tagged fields.
+const firstFlexibleListGroups = 3
+
+// listGroups lists the groups of all nodes. If a part is missing, the response has an error and the other parts.
 func (s *session) listGroups(call *kafka.Call, req *kmsg.ListGroupsRequest) {
+	req.Version = max(req.Version, firstFlexibleListGroups) // the reply has the call's version
+	clientutil.AskForCoverage(&req.UnknownTags)
 	resp := kmsg.NewPtrListGroupsResponse()
 	seen := make(map[string]bool)
-	s.allNodes(call, func(int32) kmsg.Request { return req }, func(_ int32, r kmsg.Response, err error) {
+	var tally clientutil.Tally
+	s.allNodes(call, req, func(_ int32, r kmsg.Response, err error) {
 		if err != nil {
-			resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+			tally.Fail(err)
 			return
 		}
 		one := r.(*kmsg.ListGroupsResponse)
-		if one.ErrorCode != 0 {
-			resp.ErrorCode = one.ErrorCode
-		}
+		tally.Add(one.ErrorCode, &one.UnknownTags)
 		for _, g := range one.Groups {
 			if !seen[g.Group] {
 				seen[g.Group] = true
@@ -280,5 +284,6 @@ func (s *session) listGroups(call *kafka.Call, req *kmsg.ListGroupsRequest) {
 			}
 		}
 	})
+	resp.ErrorCode = listingCode(&tally)
 	call.Reply(resp)
 }

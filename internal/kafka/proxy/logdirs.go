@@ -15,7 +15,7 @@ import (
 // describeLogDirs asks all nodes: each directory has its node before its path.
 func (s *session) describeLogDirs(call *kafka.Call, req *kmsg.DescribeLogDirsRequest) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	s.allNodes(call, func(int32) kmsg.Request { return req }, func(node int32, r kmsg.Response, err error) {
+	s.allNodes(call, req, func(node int32, r kmsg.Response, err error) {
 		if err != nil {
 			d := kmsg.NewDescribeLogDirsResponseDir()
 			d.Dir, d.ErrorCode = fmt.Sprintf("%d:", node), kerr.RequestTimedOut.Code

@@ -1,11 +1,13 @@
 package proxy
 
 import (
+	"errors"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // A producer's requests go to a coordinator as those of groups do (groups.go), and are never sent
@@ -93,15 +95,22 @@ func (s *session) describeTransactions(call *kafka.Call, req *kmsg.DescribeTrans
 func (s *session) listTransactions(call *kafka.Call, req *kmsg.ListTransactionsRequest) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	seen := make(map[string]bool)
-	s.allNodes(call, func(int32) kmsg.Request { return req }, func(_ int32, r kmsg.Response, err error) {
+	_, holdsCommits := txn.HoldOf(req)
+	_, holdsCompaction := txn.CompactionHoldOf(req)
+	holds := holdsCommits || holdsCompaction // its sender checks which partitions have responded
+	clientutil.AskForCoverage(&req.UnknownTags)
+	var tally clientutil.Tally
+	s.allNodes(call, req, func(_ int32, r kmsg.Response, err error) {
+		if holds && errors.Is(err, errDown) {
+			return
+		}
 		if err != nil {
-			resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+			tally.Fail(err)
 			return
 		}
 		one := r.(*kmsg.ListTransactionsResponse)
-		if resp.UnknownStateFilters = one.UnknownStateFilters; one.ErrorCode != 0 {
-			resp.ErrorCode = one.ErrorCode
-		}
+		tally.Add(one.ErrorCode, &one.UnknownTags)
+		resp.UnknownStateFilters = one.UnknownStateFilters
 		if quiets, ok := txn.QuietsOf(one); ok {
 			txn.AddQuiets(resp, quiets)
 		}
@@ -115,6 +124,7 @@ func (s *session) listTransactions(call *kafka.Call, req *kmsg.ListTransactionsR
 			}
 		}
 	})
+	resp.ErrorCode = listingCode(&tally)
 	call.Reply(resp)
 }
 

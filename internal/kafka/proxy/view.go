@@ -152,6 +152,18 @@ func (v *view) address(node int32) (string, bool) {
 	return m.addr, true
 }
 
+// upOrListed lists the nodes that are there or in the home node's metadata, in order.
+func (v *view) upOrListed() []int32 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	nodes := v.upLocked()
+	if home := v.members[v.homeID]; home != nil {
+		nodes = append(nodes, home.lists...)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
 // up lists the nodes that are there, in order.
 func (v *view) up() []int32 {
 	v.mu.Lock()

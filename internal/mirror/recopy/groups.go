@@ -25,7 +25,7 @@ type Group struct {
 // send consumers to the log start. It refuses the partitions for which a group does not allow that.
 func moveGroups(ctx context.Context, client *kgo.Client, all []*Outcome) error {
 	adm := kadm.NewClient(client)
-	listed, err := adm.ListGroups(ctx)
+	listed, err := clientutil.ListGroups(ctx, client)
 	if err != nil {
 		return fmt.Errorf("list the consumer groups: %w", err)
 	}

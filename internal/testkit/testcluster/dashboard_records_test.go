@@ -85,7 +85,7 @@ func TestDashboardPartialSearch(t *testing.T) {
 	p := r.producer()
 	r.begin(p, "open")
 	search(`"read_committed":false`, "")
-	search(`"read_committed":true,"export":"csv"`, "still open")
+	search(`"export":"csv"`, "still open")
 	r.end(p, kgo.TryCommit)
 	testwait.True(t, "the markers", func() bool { return r.unstable() == 0 })
 	id := search(`"read_committed":true`, "").TopicID

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,12 +26,16 @@ func TestDashboardTailOfTransactions(t *testing.T) {
 	r.end(p, kgo.TryAbort)
 	testwait.True(t, "the last markers", func() bool { return r.unstable() == 3*2 })
 	for query, want := range map[string][]string{
-		"partition=0&count=2": {"open", "last stable"},
-		"partition=0":         {"open", "last stable", "aborted", "second", "first"},
-		"partition=0&count=1&isolation=read_committed": {"second"},
-		"isolation=read_committed":                     {"second", "second", "second", "first", "first", "first"},
+		"partition=0&count=2&isolation=read_uncommitted": {"open", "last stable"},
+		"partition=0&isolation=read_uncommitted":         {"open", "last stable", "aborted", "second", "first"},
+		"partition=0&count=1&isolation=read_committed":   {"second"},
+		"isolation=": {"second", "second", "second", "first", "first", "first"},
 	} {
-		tail, code := whole(t, c.Member(1), "records?topic=t&"+query, func(tail dashboard.Tail) bool { return tail.Cut == "" })
+		cut := "newer records are not shown, because a transaction before them is still open"
+		if strings.Contains(query, "uncommitted") {
+			cut = ""
+		}
+		tail, code := whole(t, c.Member(1), "records?topic=t&"+query, func(tail dashboard.Tail) bool { return tail.Cut == cut })
 		var got []string
 		for _, record := range tail.Records {
 			got = append(got, record.Value.Text)

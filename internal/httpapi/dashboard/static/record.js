@@ -8,10 +8,13 @@ import { h, badge, bytes, codePoint, count, href, link, time } from "./dom.js";
 
 export const recordHeadings = () => h("div", { class: "record-headings" }, ["Partition / offset", "Time", "Key", "Value and headers", "Schema and size"].map((title) => h("span", {}, title)));
 
+// isolation keeps the page's level in a link, or the link of an aborted record would show the next one.
+const isolation = () => (/[?&]isolation=read_uncommitted\b/.test(location.href) ? { isolation: "read_uncommitted" } : {});
+
 // record shows one record: as text, folded JSON or hex, whatever is in it.
 export function record(topic, r) {
   return h("li", { "data-key": r.partition + "/" + r.offset, "data-time": r.time },
-    link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1 }), r.partition + " / " + count(r.offset)),
+    link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1, ...isolation() }), r.partition + " / " + count(r.offset)),
     h("time", {}, time(r.time)),
     h("p", { class: "record-key" }, key(r.key)),
     h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, "no value: a tombstone"),

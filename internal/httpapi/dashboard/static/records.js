@@ -25,7 +25,7 @@ export function records(main, query) {
   h("div", { class: "columns" }, field("Key contains", key), field("Value contains", input("value", { value: q.value, placeholder: hint })),
     field("Field of the value", input("field", { value: q.field, placeholder: "customer.city=Paris && total>100" })), field("Header", input("header", { value: q.header, placeholder: "name=text" }))),
   field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
-  place("From", starts, q), field("Isolation level", select("isolation", [["", "uncommitted"], ["read_committed", "committed"]], q.isolation || "")),
+  place("From", starts, q), field("Isolation level", select("isolation", [["", "committed"], ["read_uncommitted", "uncommitted"]], q.isolation === "read_uncommitted" ? q.isolation : "")),
   h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
   h("button", { type: "submit", class: "primary" }, "Search"));
   const parts = { status: h("div", { class: "bar status" }), note: h("div", { class: "notes" }), list: h("ol", { class: "records" }) };
@@ -41,7 +41,7 @@ export function records(main, query) {
  */
 const request = (topic, q) => ({
   topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "start" : where({ at: "", ...q }),
-  key: q.key, value: q.value, field: q.field, header: q.header, read_committed: q.isolation === "read_committed",
+  key: q.key, value: q.value, field: q.field, header: q.header, read_committed: q.isolation !== "read_uncommitted",
 });
 
 // latest shows the last 50 records, and keeps them current.
