@@ -467,7 +467,7 @@ groups:
           description: 'A client has wrong credentials, or somebody guesses passwords. The audit log has the users and addresses.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanloginsfailing
       - alert: RaftsmanMetricsHidden
-        expr: 'max by (job) (raftsman_metrics_hidden_series) > 0'
+        expr: 'max by (job) (raftsman_http_hidden_series) > 0'
         for: 10m
         labels:
           severity: warning

@@ -579,9 +579,9 @@ tests:
   # Prometheus may not describe some topics of one cluster.
   - interval: 1m
     input_series:
-      - series: 'raftsman_metrics_hidden_series{job="raftsman",instance="n1:8080"}'
+      - series: 'raftsman_http_hidden_series{job="raftsman",instance="n1:8080"}'
         values: '4x15'
-      - series: 'raftsman_metrics_hidden_series{job="raftsman-test",instance="t1:8080"}'
+      - series: 'raftsman_http_hidden_series{job="raftsman-test",instance="t1:8080"}'
         values: '0x15'
     promql_expr_test:
       - eval_time: 12m

@@ -20,7 +20,7 @@ const (
 	scrapeTimeout = 20 * time.Second
 
 	// hiddenSeries is registered as 0, and gets its value for each caller.
-	hiddenSeries = "raftsman_metrics_hidden_series"
+	hiddenSeries = "raftsman_http_hidden_series"
 )
 
 // scrapes serves the metrics that a caller may see.

@@ -106,11 +106,11 @@ func TestConsumeSpans(t *testing.T) {
 		}
 		l := clientutil.Limits{Starts: listed(10), Ends: listed(20), Times: listed(tc.time)}
 		got, err := c.span(l, l, "t", 0)
-		if (err != nil) != (tc.start < 0) || err == nil && got != (span{tc.start, tc.end}) {
+		if (err != nil) != (tc.start < 0) || err == nil && got != (span{start: tc.start, End: tc.end}) {
 			t.Errorf("%+v: got %+v, %v", tc, got, err)
 		}
 	}
-	all := Spans{0: {10, 20}, 1: {20, 20}, 2: {25, 20}}
+	all := Spans{0: {start: 10, End: 20}, 1: {start: 20, End: 20}, 2: {start: 25, End: 20}}
 	all.DropEmpty()
 	if _, ok := all[0]; !ok || len(all) != 1 {
 		t.Errorf("left %v", all)
