@@ -312,7 +312,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Share group {{ $labels.group }} has lost jobs of {{ $labels.topic }}: they were {{ $labels.cause }}'
-          description: 'Dropped jobs failed without a dead-letter topic. Removed jobs were deleted before they were done. raftsman group describe counts both.'
+          description: 'Dropped jobs failed without a dead-letter topic, and raftsman group redrive gives them back. Removed jobs were deleted before they were done. raftsman group describe counts both.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanjobslost
   - name: raftsman-tiered-storage
     rules:

@@ -183,8 +183,8 @@ func (c *creator) earlierStart(m *Manifest, group, topic string, index int32) in
 // within returns a share group's offset as a restored partition stores it. Offsets after the partition's end will
 // belong to other records, so they are not finished.
 func (o Offset) within(p Partition) Offset {
-	g := share.Finished(o.Metadata).Intersect(share.Below(p.End)).From(max(o.Offset, p.Start))
-	if o.Offset, o.Metadata = g.Start, ""; len(g.Ranges)+len(g.Redrives.Marks) > 0 {
+	g := share.Finished(o.Metadata).Intersect(share.Below(p.End)).From(o.Offset, p.Start)
+	if o.Offset, o.Metadata = g.Start, ""; len(g.Ranges)+len(g.Redrives.Marks)+g.Dropped.Len() > 0 {
 		o.Metadata = string(g.Finished())
 	}
 	return o
@@ -197,7 +197,7 @@ func (r *restorer) checkFinished(ctx context.Context, g Group) {
 	}
 	stored := clientutil.ShareProgress(ctx, r.src.client, []string{g.Group})[g.Group].At
 	if slices.ContainsFunc(g.Offsets, func(o Offset) bool { return o.Metadata != "" && o.Metadata != stored[o.Topic][o.Partition].Metadata }) {
-		r.opts.Note(fmt.Sprintf("share group %s may get finished records again: the cluster does not confirm its redrives and the acknowledgements above its start offsets, which need feature level %d and free memory", g.Group, featurelevel.Queues))
+		r.opts.Note(fmt.Sprintf("share group %s may get finished records again, and a redrive may miss its dropped jobs: the cluster does not confirm those, its redrives and the acknowledgements above its start offsets, which need feature level %d and free memory", g.Group, featurelevel.DroppedJobs))
 	}
 }
 

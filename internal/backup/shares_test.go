@@ -107,7 +107,9 @@ func TestRestoreKeepsAcknowledgementsAndAuthors(t *testing.T) {
 	for range 5 {
 		expect.NoError(t, from.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
 	}
-	want, author := finished(1, 2, 4), (&auth.Caller{Principal: "User:alice"}).Author()
+	state := share.Group{Start: 1, Ranges: share.Ranges{{First: 2, End: 4, Status: share.Done}}, Dropped: share.Dropped{Jobs: share.RangesOf([]int64{0, 3})}}
+	want := string(state.Finished())
+	author := (&auth.Caller{Principal: "User:alice"}).Author()
 	testwait.For(t, "the share group", func() error {
 		return clientutil.SetShareOffsets(ctx, from, "q", kadm.Offsets{"t": {0: {At: 1, Metadata: want}}})
 	})

@@ -49,8 +49,8 @@
 //  2. Acknowledge (service.go) commits their new status before it responds. An expired lock is committed the same way.
 //  3. Each replica updates the group's ranges and start offset (replica/partition/shares.go).
 //  4. The leader writes rejected and exhausted records to the dead-letter topic, and then commits them as done
-//     (deadletter).
-//  5. A redrive reads the letters, and has the leader reopen their offsets (redrive).
+//     (deadletter). Without such a topic they are done at once, and the group's state lists them as dropped.
+//  5. A redrive reads the letters and that list, and has the leader reopen their offsets (redrive).
 //
 // # Internal limits
 //

@@ -71,6 +71,8 @@ const (
 	TokenGroups = 8
 	// EtcdStorage has the storage format of etcd 3.7 in the embedded etcd.
 	EtcdStorage = 9
+	// DroppedJobs has the entries and manifests with which share groups remember the jobs that they have dropped.
+	DroppedJobs = 9
 )
 
 // Node is a node as its level is judged.

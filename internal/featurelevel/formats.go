@@ -7,12 +7,12 @@ package featurelevel
 //   - Manifest log (storage/manifest/doc.go): RMANIF02. The node does not start.
 //   - Partition manifest (replica/partition/manifest.go): the lowest that fits: 2 with compaction, 3 during a restore,
 //     4 with pending tombstones, 5 with transactions, 6 with a seal, 7 with tiers, 8 with a mirror, 9 with share
-//     groups, 10 after a switch has sealed it, a recopy or a redrive. The replica is not opened.
+//     groups, 10 after a switch has sealed it, a recopy or a redrive, 11 with dropped jobs. The replica is not opened.
 //   - Index of a remote segment (replica/partition/remote/index.go): RSRX 1. The segment is not read.
 //   - Shard manifest (replica/partition/shard_manifest.go): 101. The replica is not opened.
 //   - Raft entries (replica/partition/doc.go): 1, and 2 for shards (level 5) and merges (level 6). Each kind
 //     (replica/partition/kinds.go) has a feature level. Switches, redrives, counts of dropped jobs and copied
-//     acknowledgements need level 7. The replica stops at the entry.
+//     acknowledgements need level 7, and the offsets of dropped jobs level 9. The replica stops at the entry.
 //   - Segments and indexes (storage/seglog/doc.go): Kafka's batch format 2; 1. The index is rebuilt.
 //   - Peer protocol (raftnet/doc.go) and its message kinds (cluster/peers/kinds.go): negotiated. Unknown kinds are
 //     refused.

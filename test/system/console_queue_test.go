@@ -42,6 +42,10 @@ func TestConsoleQueue(t *testing.T) {
 	b.sees("#settings", "earliest")
 	b.sees("#letters", "no dead-letter topic")
 	b.sees("nav [aria-current]", "Queues")
+	b.sees("[data-fact=Redrivable]", "1")
+	b.click("[data-action=Redrive]")
+	b.sees("dialog[open] .preview", "This would give back 1 job.")
+	b.press(escape)
 
 	run("", "group config set q+1 errors.deadletterqueue.copy.record.enable=true")
 	b.act("Edit errors.deadletterqueue.topic.name", "value", "dlq.jobs")
@@ -54,16 +58,21 @@ func TestConsoleQueue(t *testing.T) {
 	b.looks("queue")
 
 	b.click("[data-action=Redrive]")
-	b.sees("dialog[open] .preview", "This would give back 1 job.")
+	b.sees("dialog[open] .preview", "This would give back 2 jobs.") // the letter, and the job that was dropped before
 	b.looks("redrive")
-	if out := command(t, "", harness.Binary(t, "raftsman"), "group", "redrive", "q+1", "-o", "json", "--brokers", c.Kafka[0]); !strings.Contains(string(out), `"redriven": 1`) {
+	if out := command(t, "", harness.Binary(t, "raftsman"), "group", "redrive", "q+1", "-o", "json", "--brokers", c.Kafka[0]); !strings.Contains(string(out), `"redriven": 2`) {
 		t.Errorf("the preview has redriven the job:\n%s", out)
 	}
 	b.click("dialog[open] [type=submit]")
-	b.sees("dialog[open] .preview", "Gave back 1 job.")
+	b.sees("dialog[open] .preview", "Gave back 2 jobs.")
 	b.press(escape)
 	b.sees("[data-fact='Dead letters']", "0")
-	if again := worker.PollFetches(t.Context()).Records(); len(again) != 1 || again[0].Offset != 1 {
+	b.sees("[data-fact=Redrivable]", "0")
+	again := worker.PollFetches(t.Context()).Records()
+	if len(again) == 1 { // each of the two has its own commit
+		again = append(again, worker.PollFetches(t.Context()).Records()...)
+	}
+	if len(again) != 2 || again[0].Offset+again[1].Offset != 1 {
 		t.Errorf("after the redrive, the worker got %v", again)
 	}
 

@@ -435,6 +435,8 @@ type QueueReport struct {
 	Dropped       int64                  `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`                              // rejected or exhausted without a dead-letter topic; -1: not counted below feature level 7
 	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`                              // by retention or a trim, before they were done
 	LastLossAt    int64                  `protobuf:"varint,6,opt,name=last_loss_at,json=lastLossAt,proto3" json:"last_loss_at,omitempty"`    // Unix ms; 0: never
+	Redrivable    int64                  `protobuf:"varint,7,opt,name=redrivable,proto3" json:"redrivable,omitempty"`                        // dropped jobs that a redrive would give back; -1: not kept below feature level 9
+	Mixed         int64                  `protobuf:"varint,8,opt,name=mixed,proto3" json:"mixed,omitempty"`                                  // offsets that hide further dropped jobs among finished ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +509,20 @@ func (x *QueueReport) GetRemoved() int64 {
 func (x *QueueReport) GetLastLossAt() int64 {
 	if x != nil {
 		return x.LastLossAt
+	}
+	return 0
+}
+
+func (x *QueueReport) GetRedrivable() int64 {
+	if x != nil {
+		return x.Redrivable
+	}
+	return 0
+}
+
+func (x *QueueReport) GetMixed() int64 {
+	if x != nil {
+		return x.Mixed
 	}
 	return 0
 }
@@ -963,7 +979,7 @@ const file_raftsman_v1_groups_proto_rawDesc = "" +
 	"\tcommitted\x18\x03 \x01(\x03R\tcommitted\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\x03R\x03end\x12\x10\n" +
 	"\x03lag\x18\x05 \x01(\x03R\x03lag\x12.\n" +
-	"\x05queue\x18\x06 \x01(\v2\x18.raftsman.v1.QueueReportR\x05queue\"\xbe\x01\n" +
+	"\x05queue\x18\x06 \x01(\v2\x18.raftsman.v1.QueueReportR\x05queue\"\xf4\x01\n" +
 	"\vQueueReport\x12\x1b\n" +
 	"\tin_flight\x18\x01 \x01(\x03R\binFlight\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\x03R\awaiting\x12\"\n" +
@@ -971,7 +987,11 @@ const file_raftsman_v1_groups_proto_rawDesc = "" +
 	"\adropped\x18\x04 \x01(\x03R\adropped\x12\x18\n" +
 	"\aremoved\x18\x05 \x01(\x03R\aremoved\x12 \n" +
 	"\flast_loss_at\x18\x06 \x01(\x03R\n" +
-	"lastLossAt\"\xcc\x01\n" +
+	"lastLossAt\x12\x1e\n" +
+	"\n" +
+	"redrivable\x18\a \x01(\x03R\n" +
+	"redrivable\x12\x14\n" +
+	"\x05mixed\x18\b \x01(\x03R\x05mixed\"\xcc\x01\n" +
 	"\x15DescribeGroupResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.raftsman.v1.GroupSummaryR\x05group\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x122\n" +

@@ -23,6 +23,10 @@ func (m *Monitor) ShareReport(p *partition.Partition, g *share.Group) *share.Rep
 	if r.InFlight, r.Waiting = m.opts.Activity(p, g.Name); p.Shares().CountsDrops() {
 		r.Dropped = new(g.Lost.Dropped.Records)
 	}
+	if p.Shares().KeepsDropped() {
+		r.Redrivable = new(g.Dropped.Jobs.Count())
+		r.Mixed = g.Dropped.CountMixed()
+	}
 	if o, _ := p.Offsets(); g.Lag(o.HighWatermark) > 0 {
 		id := p.Identity()
 		if ms, _, err := m.timestampAt(p, position{id.TopicID, id.Index, g.Start}); err == nil && ms > 0 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/units"
 )
 
@@ -24,6 +25,9 @@ func (d *groupDescription) queueLines(w io.Writer) {
 		} else {
 			output.Cells(w, "dropped", lostText(*q.Dropped, "rejected or out of deliveries, without a dead-letter topic"))
 		}
+		if q.HasDropped() {
+			output.Cells(w, "redrivable", redrivableText(q.Report, d.Group))
+		}
 		output.Cells(w, "removed", lostText(q.Removed, "by retention or a trim, while unfinished"))
 		if q.LastLoss > 0 {
 			output.Cells(w, "last loss", time.UnixMilli(q.LastLoss).UTC().Format(time.RFC3339))
@@ -32,6 +36,17 @@ func (d *groupDescription) queueLines(w io.Writer) {
 	if unknown > 0 {
 		output.Cells(w, "not counted", "the records in flight, waiting or lost in "+output.Plural(unknown, "partition", "partitions"))
 	}
+}
+
+func redrivableText(r share.Report, group string) string {
+	text := "0"
+	if r.Redrivable != nil {
+		text = fmt.Sprint(*r.Redrivable)
+	}
+	if r.Mixed > 0 {
+		text += fmt.Sprintf(", and more among %d older offsets", r.Mixed)
+	}
+	return fmt.Sprintf("%s (raftsman group redrive %s)", text, group)
 }
 
 func lostText(records int64, cause string) any {

@@ -34,13 +34,14 @@ func newGroupRedrive() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "redrive NAME",
-		Short: "Give dead letters back to their share group",
-		Long: `Delivers the jobs in a share group's dead-letter topic to that group again, with their original
-offsets and headers and with new delivery counts. Other readers of the topic do not see them
-again. It only shows the changes unless you give --execute. The workers can keep running.
+		Short: "Give failed jobs back to their share group",
+		Long: `Delivers a share group's failed jobs to that group again, with their original offsets and headers
+and with new delivery counts: those in its dead-letter topic, and those that it has dropped
+without one, while their topic retains them. Other readers of the topic do not see them again.
+It only shows the changes unless you give --execute. The workers can keep running.
 
-You can interrupt and repeat it: each letter is used once, and stays in its topic. A job that
-fails again gets a new letter, which the next run takes.
+You can interrupt and repeat it: each job returns once, and letters stay in their topic. A job
+that fails again is left for the next run.
 
 If retention or compaction has removed a letter's record, its partition stays unchanged until
 you add --append-missing, --skip-missing or both. An appended copy is a new record: all readers
@@ -73,7 +74,7 @@ concurrent run can append it twice.`,
 				}
 				return previewError(cmd, checkAppends(cmd.Context(), adm, result))
 			})
-			if errors.Is(err, redrive.ErrMissing) || errors.Is(err, redrive.ErrNoTopic) {
+			if redrive.Refused(err) {
 				err = exitcode.With(exitcode.Refused, err)
 			}
 			if result.Partitions == nil {
@@ -88,6 +89,7 @@ concurrent run can append it twice.`,
 	f.StringVar(&opts.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this topic instead of the group's current one")
 	f.BoolVar(&opts.AppendMissing, "append-missing", false, "if a record is gone, append its letter's copy to the topic, where all readers see it")
 	f.BoolVar(&opts.SkipMissing, "skip-missing", false, "give up the jobs whose records are gone and are not appended")
+	f.BoolVar(&opts.RepeatFinished, "repeat-finished", false, "if more jobs were dropped than the group could list, also deliver the finished ones between them")
 	f.StringVar(&before, "skip-before", "", "give up the letters that were written before this time, such as @2026-11-21T08:00:00Z or @-7d")
 	f.DurationVar(&opts.Timeout, "timeout", redrive.DefaultTimeout, "stop after this long without progress")
 	cmdutil.CompleteFlag(cmd, "topic", kafka.CompleteTopics)
@@ -142,12 +144,17 @@ func checkAppends(ctx context.Context, adm *kadm.Client, r redrive.Result) error
 }
 
 func redriveTable(w io.Writer, r redrive.Result, refused bool) {
-	var letters, redriven, appended int64
-	output.Heading(w, "TOPIC", output.Essential("PARTITION"), "LETTERS", output.Essential("REDRIVEN"), output.Minor("DUPLICATES"), "APPENDED", "SKIPPED",
-		output.Essential("MISSING"), output.Essential("REMAINING"), output.Minor("EARLIER"))
+	var failed, redriven, appended, repeated int64
 	for _, p := range r.Partitions {
-		output.Cells(w, p.Topic, p.Partition, p.Letters, p.Redriven, p.Duplicates, p.Appended, p.Skipped, p.Missing, p.Remaining, p.Earlier)
-		letters, redriven, appended = letters+p.Letters, redriven+p.Redriven, appended+p.Appended
+		failed += p.Letters + p.Dropped + p.Repeated
+		redriven += p.Redriven
+		appended += p.Appended
+		repeated += p.Repeated
+	}
+	if r.DeadLetterTopic == "" {
+		droppedRows(w, r)
+	} else {
+		letterRows(w, r)
 	}
 	for _, p := range r.Partitions {
 		if p.Problem != "" {
@@ -163,11 +170,45 @@ func redriveTable(w io.Writer, r redrive.Result, refused bool) {
 	if appended > 0 {
 		fmt.Fprintln(w, "the appended copies are new records, which all readers of the topic see")
 	}
-	if letters == 0 {
+	if repeated > 0 {
+		fmt.Fprintf(w, "further offsets that the group gets again, of dropped and of finished jobs: %d\n", repeated)
+	}
+	nothing := failed == 0 && !slices.ContainsFunc(r.Partitions, func(p redrive.Partition) bool { return p.Problem != "" })
+	switch {
+	case nothing && r.DeadLetterTopic == "":
+		fmt.Fprintln(w, "the group has no dropped jobs to give back, and no dead-letter topic; --dead-letter-topic names an earlier one")
+	case nothing:
 		fmt.Fprintf(w, "%s has no letters to give back\n", r.DeadLetterTopic)
-	} else if !r.Executed && refused {
+	case !r.Executed && refused:
 		fmt.Fprintln(w, "nothing was changed")
-	} else if !r.Executed {
+	case !r.Executed:
 		fmt.Fprintln(w, "nothing was changed; add --execute to apply this")
+	}
+}
+
+func droppedRows(w io.Writer, r redrive.Result) {
+	output.Heading(w, "TOPIC", output.Essential("PARTITION"), "DROPPED", output.Essential("REDRIVEN"), output.Essential("REMAINING"))
+	for _, p := range r.Partitions {
+		output.Cells(w, p.Topic, p.Partition, p.Dropped, p.Redriven, p.Remaining)
+	}
+}
+
+// letterRows has a column for dropped jobs only if some failed while the group had no dead-letter topic.
+func letterRows(w io.Writer, r redrive.Result) {
+	dropped := slices.ContainsFunc(r.Partitions, func(p redrive.Partition) bool { return p.Dropped > 0 })
+	heading := []string{
+		"TOPIC", output.Essential("PARTITION"), "LETTERS", output.Essential("REDRIVEN"), output.Minor("DUPLICATES"), "APPENDED", "SKIPPED",
+		output.Essential("MISSING"), output.Essential("REMAINING"), output.Minor("EARLIER"),
+	}
+	if dropped {
+		heading = append(heading, "DROPPED")
+	}
+	output.Heading(w, heading...)
+	for _, p := range r.Partitions {
+		cells := []any{p.Topic, p.Partition, p.Letters, p.Redriven, p.Duplicates, p.Appended, p.Skipped, p.Missing, p.Remaining, p.Earlier}
+		if dropped {
+			cells = append(cells, p.Dropped)
+		}
+		output.Cells(w, cells...)
 	}
 }

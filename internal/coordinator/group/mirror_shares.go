@@ -68,7 +68,7 @@ func (l *ledger) workedHere(req MirrorCommit, queried []SharePartition) map[[16]
 	worked := map[[16]byte]bool{}
 	for _, p := range queried[:len(req.Finished)] {
 		here, lowered := p.Result.Finished, req.replaces() && p.Start >= 0 && p.Start < p.Result.Start
-		if ahead := here != "" && !lowered && here.Intersect(p.Finished) != here; l.own(p.TopicID) && (ahead || p.Result.Archiving || p.Result.Code != 0) {
+		if ahead := !lowered && here.Exceeds(p.Finished); l.own(p.TopicID) && (ahead || p.Result.Archiving || p.Result.Code != 0) {
 			worked[p.TopicID] = true
 		}
 	}
@@ -86,7 +86,7 @@ func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, worked
 		// An equal state of a client's is taken over, or a later redrive would make it look like work done here.
 		replace := p.Finished != "" && (p.Finished != p.Result.Finished || own) && p.Result.Code == 0 && !p.Result.Archiving && !worked[p.TopicID]
 		if req.Finished != nil {
-			replace = replace && (req.Reopens[i] || req.replaces() || p.Finished.From(p.Start).Start >= stored)
+			replace = replace && (req.Reopens[i] || req.replaces() || p.Finished.From(p.Start, 0).Start >= stored)
 			resp.Sums, resp.Replaced = append(resp.Sums, p.Result.Finished.Sum()), append(resp.Replaced, replace)
 		}
 		switch {

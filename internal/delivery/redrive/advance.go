@@ -15,12 +15,17 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
-const lettersAtOnce = 1000
+// Bounds of one change.
+const (
+	lettersAtOnce = 1000
+	rangesAtOnce  = 1000 // of dropped jobs
+)
 
 var (
-	errNoOffset = fmt.Errorf("%w, because the partition is gone or the group has not read it: start a worker, or add --skip-missing to ignore them", ErrMissing)
-	errSpread   = lasting{fmt.Errorf("its letters are in more than %d partitions: copy them to a topic with fewer, and name that with --dead-letter-topic", share.MaxMarks)}
-	errNoMemory = errors.New("the partition's shard or leader holds too much state of share groups; repeat the command when the workers have finished some jobs")
+	errNoOffset  = fmt.Errorf("%w, because the partition is gone or the group has not read it: start a worker, or add --skip-missing to ignore them", ErrMissing)
+	errUnstarted = lasting{errors.New("the group has no start offset since its last reset: start a worker first")}
+	errSpread    = lasting{fmt.Errorf("its letters are in more than %d partitions: copy them to a topic with fewer, and name that with --dead-letter-topic", share.MaxMarks)}
+	errNoMemory  = errors.New("the partition's shard or leader holds too much state of share groups; repeat the command when the workers have finished some jobs")
 )
 
 func (r *run) send(ctx context.Context, q *queue, change []byte) (*share.Group, error) {
@@ -47,6 +52,7 @@ func (r *run) inspect(ctx context.Context, q *queue) error {
 		r.progressed = time.Now() // by another run, or by the workers
 	}
 	q.state = state
+	q.dropped.follow(state)
 	return nil
 }
 

@@ -100,6 +100,9 @@ func newLetterTopic(opts Options) letterTopic {
 
 // catchUp reads up to the current end.
 func (t *letterTopic) catchUp(ctx context.Context, r reader) error {
+	if t.name == "" {
+		return nil
+	}
 	var partitions int32
 	err := retry(ctx, r.timeout, func(ctx context.Context) (err error) {
 		partitions, err = r.describe(ctx, t.name)
@@ -139,18 +142,25 @@ func (t *letterTopic) add(r *kgo.Record) {
 		t.foreign++
 		return
 	}
-	if only, named := t.chosen[p.topic]; len(t.chosen) > 0 && !named || len(only) > 0 && !slices.Contains(only, p.index) {
-		return
-	}
-	q := t.queues[p]
+	q := t.queueOf(p)
 	if q == nil {
-		q = &queue{partition: p, letters: map[int32][]*letter{}}
-		t.queues[p] = q
+		return
 	}
 	if q.letters[l.index], l.late = append(q.letters[l.index], l), t.late; !l.late {
 		q.total++
 		q.left++
 	}
+}
+
+// queueOf returns a partition's queue, which it adds if necessary, or nil if the partition was not chosen.
+func (t *letterTopic) queueOf(p partition) *queue {
+	if only, named := t.chosen[p.topic]; len(t.chosen) > 0 && !named || len(only) > 0 && !slices.Contains(only, p.index) {
+		return nil
+	}
+	if t.queues[p] == nil {
+		t.queues[p] = &queue{partition: p, letters: map[int32][]*letter{}}
+	}
+	return t.queues[p]
 }
 
 func (t *letterTopic) sortedQueues() []*queue {

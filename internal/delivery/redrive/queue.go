@@ -34,14 +34,16 @@ type queue struct {
 
 	total, left int64 // letters that are not late, and those of them that are unused
 	counts      [actions]int64
+	dropped     droppedJobs
 	err         error
 }
 
-// A request is a change that uses some letters.
+// A request is a change that uses some letters, or gives back dropped jobs.
 type request struct {
-	change share.Change
-	steps  []step
-	done   func(confirmed bool) // may be nil
+	change  share.Change
+	steps   []step
+	dropped share.Ranges
+	done    func(confirmed bool) // may be nil
 }
 
 // unused returns the letters after the state's marks, and the jobs of the late ones among them.
@@ -120,6 +122,7 @@ func (q *queue) settle(confirmed bool) {
 	}
 	if confirmed {
 		q.count(q.sent.steps)
+		q.dropped.count(q.sent.dropped)
 	}
 	if q.sent.done != nil {
 		q.sent.done(confirmed)
@@ -151,6 +154,11 @@ func (q *queue) summary() Partition {
 		Appended: q.counts[appendCopy], Skipped: q.counts[skip], Missing: q.counts[missing], Remaining: q.left - q.counts[missing],
 	}
 	p.Letters = p.Redriven + p.Duplicates + p.Appended + p.Skipped + q.left
+	due := q.dropped.due.Jobs.Count()
+	p.Dropped = q.dropped.redriven + due
+	p.Redriven += q.dropped.redriven
+	p.Remaining += due
+	p.Repeated = q.dropped.repeated
 	if p.Earlier = max(q.total-p.Letters, 0); q.err != nil {
 		p.Problem = q.err.Error()
 	}

@@ -1,8 +1,10 @@
-// Package redrive gives dead letters back to their share group, as a Kafka client.
+// Package redrive gives failed jobs back to their share group, as a Kafka client.
 //
 // A letter names the offset of its job. A run reopens that offset in the group's state, so nothing is produced
 // and no other reader sees the job again. The same raft entry stores a mark: a hash of the last letter used.
 // The entry applies only to the state for which it was planned, so each letter is used once.
+//
+// Without a dead-letter topic, the state itself lists the failed jobs, and the entry takes them off that list (dropped.go).
 //
 // # Non-obvious
 //
@@ -31,6 +33,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/pace"
@@ -44,14 +47,24 @@ const (
 
 // Errors of Run.
 var (
-	ErrNoTopic = errors.New("the group has no dead-letter topic: name an earlier one with --dead-letter-topic")
 	ErrMissing = errors.New("letters cannot be given back")
+	ErrMixed   = errors.New("some dropped jobs cannot be told from finished ones")
+
+	errLevel = fmt.Errorf("the group has no dead-letter topic, and groups remember their dropped jobs only from feature level %d: "+
+		"run raftsman cluster level --raise, or name an earlier topic with --dead-letter-topic", featurelevel.DroppedJobs)
 )
+
+// Refused reports whether an error of Run stays until the caller chooses another option.
+func Refused(err error) bool { return needsConsent(err) || errors.Is(err, errLevel) }
+
+// needsConsent reports whether a partition waits for an option. A preview only reports that.
+func needsConsent(err error) bool { return errors.Is(err, ErrMissing) || errors.Is(err, ErrMixed) }
 
 // Options say what Run does.
 type Options struct {
 	Group           string
-	DeadLetterTopic string             // by default, the group's
+	DeadLetterTopic string             // by default, the group's, if it has one
+	OnlyDropped     bool               // do not look for the group's dead-letter topic
 	Topics          map[string][]int32 // of the jobs; no topics or no partitions mean all
 	Execute         bool               // otherwise Run only counts
 
@@ -60,9 +73,11 @@ type Options struct {
 	AppendMissing, SkipMissing bool
 	// SkipBefore drops the letters that were written earlier.
 	SkipBefore time.Time
+	// RepeatFinished also gives back the offsets of share.Dropped.Mixed.
+	RepeatFinished bool
 
 	Timeout time.Duration // without progress
-	// OnReopen is called before offsets may be reopened, and done once that is confirmed, refused or given up.
+	// OnReopen is called before the offsets of letters may be reopened, and done once that is confirmed, refused or given up.
 	OnReopen func(topic string, partition int32, offsets []int64) (done func(confirmed bool))
 }
 
@@ -75,11 +90,12 @@ type Result struct {
 	Foreign         int64       `json:"foreign"` // records that are not letters of this group
 }
 
-// Partition counts the letters about one partition's jobs.
+// Partition counts one partition's failed jobs. Letters and Dropped add up to the six fields after them.
 type Partition struct {
 	Topic      string `json:"topic"`
 	Partition  int32  `json:"partition"`
-	Letters    int64  `json:"letters"` // the sum of the next six
+	Letters    int64  `json:"letters"`
+	Dropped    int64  `json:"dropped"` // failed without a dead-letter topic
 	Redriven   int64  `json:"redriven"`
 	Duplicates int64  `json:"duplicates"` // the job has a later letter, or is in the queue already
 	Appended   int64  `json:"appended"`
@@ -87,6 +103,7 @@ type Partition struct {
 	Missing    int64  `json:"missing"`   // the record is gone, and no option covers the letter
 	Remaining  int64  `json:"remaining"` // because of Problem
 	Earlier    int64  `json:"earlier"`   // used by other runs
+	Repeated   int64  `json:"repeated"`  // offsets that Options.RepeatFinished has added
 	Problem    string `json:"problem,omitempty"`
 }
 
@@ -98,7 +115,7 @@ type run struct {
 	progressed time.Time
 }
 
-// Run gives back the letters that no run has used. A failure in one partition does not stop the others.
+// Run gives back the letters that no run has used, and the dropped jobs. A failure in one partition does not stop the others.
 // The result has no Partitions if the letters could not be read, and is valid after any other error.
 func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) {
 	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
@@ -110,13 +127,18 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 	if err := r.letters.catchUp(ctx, r.reader); err != nil {
 		return Result{}, err
 	}
+	if err := r.findDropped(ctx); err != nil {
+		return Result{}, err
+	}
 	queues := r.letters.sortedQueues()
 	err := r.rounds(ctx, slices.Clone(queues))
 	result := Result{r.Group, r.DeadLetterTopic, r.Execute, []Partition{}, r.letters.foreign}
 	for _, q := range queues {
 		q.settle(false)
-		result.Partitions = append(result.Partitions, q.summary())
-		if err == nil && q.err != nil && (r.Execute || !errors.Is(q.err, ErrMissing)) {
+		if p := q.summary(); p != (Partition{Topic: q.topic, Partition: q.index}) {
+			result.Partitions = append(result.Partitions, p)
+		}
+		if err == nil && q.err != nil && (r.Execute || !needsConsent(q.err)) {
 			err = fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
 		}
 	}
@@ -124,7 +146,7 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 }
 
 func (r *run) findTopic(ctx context.Context) error {
-	if r.DeadLetterTopic != "" {
+	if r.DeadLetterTopic != "" || r.OnlyDropped {
 		return nil
 	}
 	err := retry(ctx, r.Timeout, func(ctx context.Context) error {
@@ -134,8 +156,6 @@ func (r *run) findTopic(ctx context.Context) error {
 	})
 	if err != nil {
 		return fmt.Errorf("get the group's settings: %w", err)
-	} else if r.DeadLetterTopic == "" {
-		return ErrNoTopic
 	}
 	return nil
 }
@@ -151,8 +171,11 @@ func (r *run) rounds(ctx context.Context, queues []*queue) error {
 			return err
 		}
 		for _, q := range queues {
-			if q.err == nil {
+			if q.err == nil && q.total > 0 {
 				q.err = r.advance(ctx, q)
+			}
+			if q.err == nil {
+				q.err = r.advanceDropped(ctx, q)
 			}
 		}
 		queues = slices.DeleteFunc(queues, func(q *queue) bool { return !temporary(q.err) })
@@ -167,7 +190,7 @@ func (r *run) rounds(ctx context.Context, queues []*queue) error {
 
 // temporary reports whether there is an error that another attempt may not meet.
 func temporary(err error) bool {
-	return clientutil.Retriable(err) && !errors.Is(err, ErrMissing) && !errors.As(err, new(lasting))
+	return clientutil.Retriable(err) && !needsConsent(err) && !errors.As(err, new(lasting))
 }
 
 // lasting marks an error as not temporary.

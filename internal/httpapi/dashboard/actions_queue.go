@@ -21,6 +21,9 @@ const maxLetters = 100_000
 
 // previewRedrive reads a whole dead-letter topic, with the node's rights.
 func (k *kafkaSide) previewRedrive(ctx context.Context, opts redrive.Options) (redrive.Result, error) {
+	if opts.OnlyDropped {
+		return redrive.Run(ctx, k.client, opts)
+	}
 	t, err := k.offsets(ctx, opts.DeadLetterTopic)
 	if err != nil {
 		return redrive.Result{}, err
@@ -52,7 +55,7 @@ func (v *viewer) letters(r redrive.Result) redrive.Result {
 
 type redriveRequest struct {
 	Group           string `json:"group"`
-	DeadLetterTopic string `json:"dead_letter_topic"`
+	DeadLetterTopic string `json:"dead_letter_topic"` // empty: only the dropped jobs
 	SkipMissing     bool   `json:"skip_missing"`
 	Skipped         int64  `json:"skipped"` // in the preview
 	Execute         bool   `json:"execute"` // otherwise it is a preview
@@ -60,20 +63,30 @@ type redriveRequest struct {
 
 // redriveLetters gives back the jobs of the topics that the viewer sees. It skips no more letters than its preview did.
 func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error) {
-	if in.DeadLetterTopic == "" {
-		return nil, badRequest{errors.New("dead_letter_topic: a name is required")}
+	if in.Group == "" {
+		return nil, badRequest{errors.New("group: a name is required")}
 	}
-	if err := errors.Join(c.authorize(auth.Read, auth.Group(in.Group)), c.authorize(auth.Read, auth.Topic(in.DeadLetterTopic))); err != nil {
-		return nil, err
+	opts := redrive.Options{
+		Group: in.Group, DeadLetterTopic: in.DeadLetterTopic, OnlyDropped: in.DeadLetterTopic == "",
+		SkipMissing: in.SkipMissing, Topics: make(map[string][]int32),
 	}
-	opts := redrive.Options{Group: in.Group, DeadLetterTopic: in.DeadLetterTopic, SkipMissing: in.SkipMissing, Topics: make(map[string][]int32)}
+	denied := c.authorize(auth.Read, auth.Group(in.Group))
+	if !opts.OnlyDropped {
+		denied = errors.Join(denied, c.authorize(auth.Read, auth.Topic(in.DeadLetterTopic)))
+	}
+	if denied != nil {
+		return nil, denied
+	}
 	result, err := c.d.kafka.previewRedrive(ctx, opts)
+	if redrive.Refused(err) {
+		return nil, badRequest{err}
+	}
 	if err != nil {
 		return nil, err
 	}
 	result = c.d.viewer(ctx).letters(result)
 	for _, p := range result.Partitions {
-		if p.Letters == 0 {
+		if p.Letters+p.Dropped == 0 {
 			continue
 		} else if err := c.authorize(auth.Read, auth.Topic(p.Topic)); err != nil {
 			return nil, err
@@ -90,7 +103,7 @@ func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error
 	for _, p := range result.Partitions {
 		jobs, skipped = jobs+p.Redriven, skipped+p.Skipped
 	}
-	if errors.Is(c.audit(auth.Group(in.Group), fmt.Sprintf("redrive records=%d skipped=%d", jobs, skipped), err), redrive.ErrMissing) {
+	if redrive.Refused(c.audit(auth.Group(in.Group), fmt.Sprintf("redrive records=%d skipped=%d", jobs, skipped), err)) {
 		err = nil // the result names those partitions
 	}
 	return result, err

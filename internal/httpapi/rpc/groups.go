@@ -98,7 +98,10 @@ func queueReport(p clientutil.Position) *v1.QueueReport {
 	if r == nil {
 		return nil
 	}
-	return &v1.QueueReport{InFlight: r.InFlight, Waiting: r.Waiting, OldestAgeMs: orMinusOne(r.OldestAge), Dropped: orMinusOne(r.Dropped), Removed: r.Removed, LastLossAt: r.LastLoss}
+	return &v1.QueueReport{
+		InFlight: r.InFlight, Waiting: r.Waiting, OldestAgeMs: orMinusOne(r.OldestAge), Dropped: orMinusOne(r.Dropped), Removed: r.Removed,
+		LastLossAt: r.LastLoss, Redrivable: orMinusOne(r.Redrivable), Mixed: r.Mixed,
+	}
 }
 
 func orMinusOne(n *int64) int64 {

@@ -68,7 +68,7 @@ type QueueTotals struct {
 
 // SumShareReports returns nil if no position has a report.
 func SumShareReports(positions []Position) *QueueTotals {
-	sum := &QueueTotals{share.Report{Dropped: new(int64)}, len(positions)}
+	sum := &QueueTotals{share.Report{Dropped: new(int64), Redrivable: new(int64)}, len(positions)}
 	for _, p := range positions {
 		if p.Queue != nil {
 			sum.Report, sum.Unknown = sum.Plus(*p.Queue), sum.Unknown-1

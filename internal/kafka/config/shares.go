@@ -44,7 +44,7 @@ var shareMemberTable = []Def{
 
 var shareDeliveryTable = []Def{
 	{Name: DeadLetterCopy, Type: Boolean, Default: "false", Doc: "Whether a dead letter has the record's key and value."},
-	{Name: DeadLetterTopic, Type: String, valid: notInternal, Doc: "The topic for rejected records and those that reach the delivery limit; empty: none."},
+	{Name: DeadLetterTopic, Type: String, valid: notInternal, Doc: "The topic for rejected records and those that reach the delivery limit; empty: the group only remembers them for a redrive."},
 	{Name: ShareOffsetReset, Type: String, Default: "latest", valid: offsetReset, Doc: "Where a new share group starts: earliest, latest or by_duration:PnDTnHnMn.nS."},
 	{Name: ShareDeliveryLimit, Type: Int, Default: "5", valid: atLeast(2), Doc: "How often a record is delivered at most."},
 	{Name: ShareIsolation, Type: String, Default: "read_uncommitted", valid: oneOf("read_committed", "read_uncommitted"),

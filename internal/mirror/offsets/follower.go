@@ -193,7 +193,7 @@ func (f *Follower) commitOf(r *round, name string) commit {
 		if now.finished != "" {
 			// A redrive takes effect at once, whereas acknowledgements wait for their records.
 			if c.Finished, e.Reopens = true, now.reopens; e.Offset >= 0 {
-				e.Finished = finished.Intersect(now.finished).Intersect(share.Below(r.copied[p])).From(max(e.Offset, r.local[p].Start)).Finished()
+				e.Finished = finished.Intersect(now.finished).Intersect(share.Below(r.copied[p])).From(e.Offset, r.local[p].Start).Finished()
 			}
 		}
 		c.Offsets = append(c.Offsets, e)

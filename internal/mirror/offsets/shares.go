@@ -29,6 +29,8 @@ func (r *round) readShareGroups(ctx context.Context, client *kgo.Client, listed 
 		fetched.At.Each(func(o kadm.OffsetResponse) {
 			if r.view.Level.Level < featurelevel.Queues {
 				o.Metadata = ""
+			} else if r.view.Level.Level < featurelevel.DroppedJobs {
+				o.Metadata = string(share.Finished(o.Metadata).WithoutDropped())
 			}
 			if o.At >= 0 {
 				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At, finished: share.Finished(o.Metadata), reopens: fetched.Reopens.Lookup(o.Topic, o.Partition)}

@@ -32,7 +32,7 @@ func (r *round) finished(p partition, at position, start int64) share.Finished {
 	if end := r.running[p].final; end != unknown {
 		at.finished = at.finished.Intersect(share.Below(end))
 	}
-	return at.finished.From(max(start, r.local[p].Start)).Finished()
+	return at.finished.From(start, r.local[p].Start).Finished()
 }
 
 func (r *round) compare(c commit, o outcome) (d comparison) {

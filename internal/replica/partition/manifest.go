@@ -50,17 +50,19 @@ type Manifest struct {
 
 const (
 	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
-	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors, 9 share groups and 10 switches and redrives.
-	// See Manifest.versioned.
-	manifestVersion = 10
+	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors, 9 share groups, 10 switches and redrives,
+	// and 11 dropped jobs. See Manifest.versioned.
+	manifestVersion = 11
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Mirror.generation() > 0, m.Mirror.rewinds(), m.Log.Life() > 0, m.Shares.Redrives() > 0:
+	case m.Shares.HasDropped():
 		m.Version = manifestVersion
+	case m.Mirror.generation() > 0, m.Mirror.rewinds(), m.Log.Life() > 0, m.Shares.Redrives() > 0:
+		m.Version = 10
 	case !m.Shares.IsZero():
 		m.Version = 9
 	case m.Mirror != nil:

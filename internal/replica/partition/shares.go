@@ -47,8 +47,11 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	if c.Drop && !s.CountsDrops() {
 		c = c.Uncounted()
 	}
-	if c.Op == share.Reset && (c.Copy || len(c.Ranges) > 0) && !s.hasRoomFor(c) {
-		c.Copy, c.Ranges = false, nil // finished records are delivered again, whereas a refusal would lose the start too
+	if c.Drop && s.KeepsDropped() {
+		c.Keep = s.droppedLimit(c.Group)
+	}
+	if c.Op == share.Reset && (c.Copy || len(c.Ranges) > 0) {
+		c = s.fitCopy(c)
 	}
 	encoded := c.Append(nil)
 	err := s.admit(c, encoded)
@@ -61,9 +64,9 @@ func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
 	}
 }
 
-// hasRoomFor reports whether a reset may bring its ranges and marks along.
+// hasRoomFor reports whether a reset may bring its ranges, marks and dropped jobs along.
 func (s Shares) hasRoomFor(c share.Change) bool {
-	size := (&share.Group{Name: c.Group, Ranges: c.Ranges}).Size()
+	size := (&share.Group{Name: c.Group, Ranges: c.Ranges, Dropped: c.Dropped}).Size()
 	return s.p.cfg.level() >= featurelevel.Queues && s.p.group.shareBytes.Load()+size < noNewShareGroups && s.p.cfg.Shares.Fits(size) && len(c.Append(nil)) <= maxEntryBytes
 }
 
@@ -112,7 +115,7 @@ func (s Shares) reserve(c share.Change, done func(error)) func(error) {
 	if state, _, _ := s.State(); state.Group(c.Group) != nil && len(c.Ranges) == 0 {
 		return done
 	}
-	size := (&share.Group{Name: c.Group, Ranges: c.Ranges}).Size()
+	size := (&share.Group{Name: c.Group, Ranges: c.Ranges, Dropped: c.Dropped}).Size()
 	s.count(size)
 	return func(err error) {
 		s.count(-size)

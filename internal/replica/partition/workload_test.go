@@ -279,6 +279,7 @@ func (w *workload) shareChanges(p *Partition) (command, []byte) {
 		}
 		if g := p.state.shares.Group(change.Group); g != nil && !w.oneIn(3) {
 			change.Op, change.Epoch, change.Drop = share.Update, g.Epoch, w.oneIn(3)
+			change.Keep = w.rnd.IntN(4)
 			for at := w.offset(p); g.Start != share.Unset && at < p.next && !w.oneIn(4); {
 				r := share.Range{First: at, End: at + 1 + w.rnd.Int64N(p.next-at), Deliveries: int16(1 + w.rnd.IntN(3)), Status: share.Status(w.rnd.IntN(4))}
 				change.Ranges, at = append(change.Ranges, r), r.End+w.rnd.Int64N(2)

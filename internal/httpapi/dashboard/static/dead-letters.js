@@ -9,7 +9,7 @@ import { topicLink } from "./topics.js";
 
 /** @typedef {import("./record.js").Text} Text */
 /** @typedef {{partition: number, offset: number, time: number, key: ?Text, value: ?Text, headers?: {key: Text, value: ?Text}[]}} Letter */
-/** @typedef {{topic: string, partition: number, letters: number, redriven: number, skipped: number, missing: number, earlier: number, problem?: string}} Counts */
+/** @typedef {{topic: string, partition: number, letters: number, dropped: number, redriven: number, skipped: number, missing: number, earlier: number, problem?: string}} Counts */
 
 /**
  * @param {Letter} r
@@ -98,10 +98,21 @@ export function deadLetters(group, topic) {
   };
 }
 
+/**
+ * Takes the place of the dead letters in a queue that has no topic for them.
+ * @param {string} group
+ * @param {() => void} done is called after a redrive
+ */
+export const droppedJobs = (group, done) => [
+  h("div", { class: "head" }, h("h2", {}, "Dropped jobs"), h("span", { class: "grow" }),
+    h("span", { class: "buttons" }, needs("read", "group", group, action("Redrive", () => redrive(group, "", done))))),
+  h("p", { class: "none" }, "The queue has no dead-letter topic. A redrive gives back the jobs that were rejected or out of deliveries, while their topic retains them."),
+];
+
 /** @type {import("./table.js").Column<Counts>[]} */
 const previewColumns = [
   { title: "Partition", main: true, value: (p) => `${p.topic}/${p.partition}` },
-  { title: "Letters", num: true, value: (p) => p.letters },
+  { title: "Failed", num: true, value: (p) => p.letters + p.dropped },
   { title: "Given back", num: true, value: (p) => p.redriven },
   { title: "Record is gone", num: true, value: (p) => p.missing + p.skipped },
 ];
@@ -109,15 +120,15 @@ const previewColumns = [
 /**
  * Shows what a redrive would do, and then does it.
  * @param {string} group
- * @param {string} topic
+ * @param {string} topic its dead-letter topic, or ""
  * @param {() => void} done
  */
 function redrive(group, topic, done) {
   const preview = h("div", { class: "preview", role: "status" });
   const skip = h("label", { class: "check", hidden: true }, h("input", { type: "checkbox", name: "skip" }), " Skip the letters whose records are gone");
   let execute = false, skipped = 0;
-  const { form, button } = ask(`Redrive the dead letters of ${group}`, "Preview", [
-    h("p", {}, "Their jobs return to this queue with fresh deliveries, including any that fail before you confirm. Other groups do not see them again."), preview, skip,
+  const { form, button } = ask(`Redrive the failed jobs of ${group}`, "Preview", [
+    h("p", {}, "They return to this queue with fresh deliveries, including any that fail before you confirm. Other groups do not see them again."), preview, skip,
   ], async (/** @type {Record<string, string>} */ v) => {
     /** @type {{executed: boolean, partitions: Counts[]}} */
     const { executed, partitions } = await post("redrive", { group, dead_letter_topic: topic, skip_missing: Boolean(v.skip), skipped, execute }).finally(() => {
@@ -125,8 +136,8 @@ function redrive(group, topic, done) {
       offer(false);
     });
     skipped = sum(partitions, "skipped");
-    const rows = partitions.filter((p) => p.letters), jobs = plural(sum(rows, "redriven"), "job", "jobs");
-    const table = new Table({ caption: "Letters by partition", columns: previewColumns, empty: " ", key: (/** @type {Counts} */ p) => `${p.topic}/${p.partition}` });
+    const rows = partitions.filter((p) => p.letters || p.dropped || p.problem), jobs = plural(sum(rows, "redriven"), "job", "jobs");
+    const table = new Table({ caption: "Failed jobs by partition", columns: previewColumns, empty: " ", key: (/** @type {Counts} */ p) => `${p.topic}/${p.partition}` });
     table.set(rows);
     put(preview, {}, () => [h("p", {}, h("b", {}, !rows.length ? "There is nothing to redrive." : executed ? `Gave back ${jobs}.` : `This would give back ${jobs}.`)),
       table.element, rows.filter((p) => p.problem).map((p) => cutNote(`${p.topic}/${p.partition}: ${p.problem}`))]);

@@ -2,13 +2,13 @@ import { h, badge, count, href, plural, put, span, time } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { go } from "./forms.js";
-import { cutNote, nodeLink } from "./parts.js";
-import { deadLetters } from "./dead-letters.js";
+import { nodeLink } from "./parts.js";
+import { deadLetters, droppedJobs } from "./dead-letters.js";
 import { groupHeading, membersTable, partitionColumn, partitionName, stateBadge } from "./groups.js";
 import { progressCards } from "./progress.js";
 import { settingsCard } from "./settings.js";
 
-/** @typedef {{in_flight: number, waiting: number, oldest_age_ms: ?number, dropped: ?number, removed: number, last_loss_at?: number}} Report */
+/** @typedef {{in_flight: number, waiting: number, oldest_age_ms: ?number, dropped: ?number, redrivable: ?number, mixed?: number, removed: number, last_loss_at?: number}} Report */
 /** @typedef {import("./progress.js").Position & {members?: number, queue?: Report}} Row */
 /**
  * @typedef {import("./progress.js").Details & {group_type: string, state: string, coordinator: number, members: object[],
@@ -22,7 +22,8 @@ const lost = (n) => (n ? badge("bad", count(n)) : count(n));
 const age = (ms) => (typeof ms === "number" ? span(ms) : "–");
 
 /** @type {[string, keyof Report, (n?: ?number) => unknown][]} */
-const figures = [["In flight", "in_flight", count], ["Waiting to retry", "waiting", count], ["Oldest job", "oldest_age_ms", age], ["Dropped", "dropped", lost], ["Removed", "removed", lost]];
+const figures = [["In flight", "in_flight", count], ["Waiting to retry", "waiting", count], ["Oldest job", "oldest_age_ms", age], ["Dropped", "dropped", lost], ["Redrivable", "redrivable", count],
+  ["Removed", "removed", lost]];
 
 /** @type {import("./table.js").Column<Row>[]} */
 const columns = [partitionColumn, { title: "Lag", num: true, value: (o) => o.lag, show: (o) => count(o.lag) }];
@@ -36,6 +37,7 @@ function queueFacts({ queue: q, ...g }) {
   const unknown = q?.unknown_partitions ?? g.offsets.length;
   return [
     ...figures.map(([title, field, show]) => [title, field === "dropped" && q?.dropped === null ? "counted from feature level 7" : show(q?.[field])]),
+    q?.mixed && ["Dropped among finished", plural(q.mixed, "offset", "offsets")],
     q?.last_loss_at && ["Last loss", time(q.last_loss_at)], unknown > 0 && ["Not counted", plural(unknown, "partition", "partitions")],
     ["Workers", count(g.members.length)], ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)],
   ];
@@ -52,7 +54,7 @@ export function queue(main, query) {
   const settings = settingsCard({ kind: "group", name, saved: () => poll.refresh() }), letters = h("section", { class: "card", id: "letters" });
   const cards = h("div", { class: "cards", hidden: true }, progress.elements[1], letters,
     h("section", { class: "card", id: "jobs" }, h("h2", {}, "Partitions"), partitions.element,
-      h("p", { class: "dim" }, "Dropped jobs were rejected or out of deliveries, without a dead-letter topic. Removed jobs were deleted by retention or a trim before they were done.")),
+      h("p", { class: "dim" }, "Dropped jobs were rejected or out of deliveries, without a dead-letter topic. They are redrivable until they are given back or their records expire. Removed jobs were deleted by retention or a trim before they were done.")),
     h("section", { class: "card" }, h("h2", {}, "Workers"), workers.element), settings.element);
   main.append(groupHeading("queue", name, () => poll.value?.offsets || []), progress.elements[0], cards);
   let endLetters = () => {};
@@ -62,10 +64,10 @@ export function queue(main, query) {
     const topic = g.settings?.find((s) => s.name === "errors.deadletterqueue.topic.name")?.value.trim();
     put(letters, JSON.stringify([topic, g.no_settings]), () => {
       endLetters();
-      if (!topic) {
-        return [h("h2", {}, "Dead letters"), g.no_settings ? h("p", { class: "none" }, "The dead-letter topic is unknown, because the settings are not shown.")
-          : cutNote("The queue has no dead-letter topic, so it drops the jobs that are rejected or out of deliveries. Set errors.deadletterqueue.topic.name to keep them.")];
+      if (!topic && g.no_settings) {
+        return [h("h2", {}, "Dead letters"), h("p", { class: "none" }, "The dead-letter topic is unknown, because the settings are not shown.")];
       }
+      if (!topic) return droppedJobs(name, () => poll.refresh());
       const shown = deadLetters(name, topic);
       endLetters = shown.end;
       return shown.elements;

@@ -6,7 +6,8 @@
 // and exist only on the leader. They turn acknowledgements into ranges for the State, and keep those
 // offsets locked until the ranges are committed.
 //
-// A shard's delivery state is bounded. From 8 MiB, a redrive waits. From 12 MiB, new groups are refused. From 16 MiB,
+// A shard's delivery state is bounded. From 6 MiB, the lists of dropped jobs stop growing. From 8 MiB, a redrive
+// waits. From 12 MiB, new groups are refused, and each drop halves its list. From 16 MiB,
 // groups get one record at a time. From 24 MiB, acknowledgements that fragment it are refused.
 //
 // # Non-obvious
@@ -14,6 +15,8 @@
 //   - Statuses and delivery counts only rise, except in a redrive. After a commit with an unknown
 //     outcome, the leader therefore drops just those locks.
 //   - Records that wait for a dead-letter topic outlive the log start, and block a reset or deletion.
+//   - A dropped job is done, as in Kafka, so [Dropped] never affects delivery. At its bound it loses precision, but
+//     no job: the oldest ranges become one that also has finished offsets.
 //   - Lost records are counted in the State, because a leader's counter could end before a scrape.
 //     Apply reads no records, so it counts offsets less the latest transaction markers.
 //   - A mirror replaces finished offsets, unless local clients have finished records that the source

@@ -9,7 +9,8 @@ import (
 
 // All numbers are unsigned varints:
 //
-//	change  op | length, group | term | counter | start + 1 | ranges | in a Redrive: count | token | marks | with Copy: marks
+//	change  op | length, group | term | counter | start + 1 | ranges | rest
+//	rest    in a Redrive: count | token | marks; with Keep: keep; with Copy: marks; with Dropped too: marks | ranges | ranges
 //	marks   n | n × mark
 //	ranges  n | n × { first − previous end | end − first | deliveries << 2 + status }
 //
@@ -20,21 +21,38 @@ const MaxOffset = math.MaxInt64 - 1<<32
 
 var errMalformed = errors.New("the state of a share group is malformed")
 
+// storedOp returns the op that also encodes which of the change's options are set.
+func (c Change) storedOp() Op {
+	switch {
+	case c.Drop && c.Keep > 0:
+		return opKeep
+	case c.Drop:
+		return opDrop
+	case c.Copy && !c.Dropped.IsZero():
+		return opCopyDropped
+	case c.Copy:
+		return opCopy
+	}
+	return c.Op
+}
+
 // Append appends the change's encoding.
 func (c Change) Append(b []byte) []byte {
-	if c.Drop {
-		c.Op = opDrop
-	} else if c.Copy {
-		c.Op = opCopy
-	}
-	b = append(binary.AppendUvarint(append(b, byte(c.Op)), uint64(len(c.Group))), c.Group...)
+	op := c.storedOp()
+	b = append(binary.AppendUvarint(append(b, byte(op)), uint64(len(c.Group))), c.Group...)
 	for _, n := range [...]uint64{c.Epoch.Term, c.Epoch.Counter, uint64(c.Start + 1)} {
 		b = binary.AppendUvarint(b, n)
 	}
-	if b = c.Ranges.append(b); c.Op == Redrive {
+	b = c.Ranges.append(b)
+	switch op {
+	case Redrive:
 		b = c.Redrives.append(b)
-	} else if c.Copy {
+	case opKeep:
+		b = binary.AppendUvarint(b, uint64(c.Keep))
+	case opCopy:
 		b = appendMarks(b, c.Redrives.Marks)
+	case opCopyDropped:
+		b = c.Dropped.append(appendMarks(b, c.Redrives.Marks))
 	}
 	return b
 }
@@ -53,12 +71,14 @@ func (rs Ranges) append(b []byte) []byte {
 // DecodeChange splits the first change off b.
 func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	d := decoder{rest: b}
-	c.Op = Op(d.number(uint64(Update), uint64(opCopy)))
-	switch c.Op {
-	case opDrop:
+	op := Op(d.number(uint64(Update), uint64(opCopyDropped)))
+	switch op {
+	case opDrop, opKeep:
 		c.Op, c.Drop = Update, true
-	case opCopy:
+	case opCopy, opCopyDropped:
 		c.Op, c.Copy = Reset, true
+	default:
+		c.Op = op
 	}
 	n := d.number(0, math.MaxInt32)
 	if n > uint64(len(d.rest)) {
@@ -67,10 +87,17 @@ func DecodeChange(b []byte) (c Change, rest []byte, err error) {
 	c.Group, d.rest = string(d.rest[:n]), d.rest[n:]
 	c.Epoch = Epoch{d.number(0, math.MaxUint64), d.number(0, math.MaxUint64)}
 	c.Start = int64(d.number(0, MaxOffset+1)) - 1
-	if c.Ranges = d.ranges(); c.Op == Redrive {
+	c.Ranges = d.ranges()
+	switch op {
+	case Redrive:
 		c.Redrives = d.redrives()
-	} else if c.Copy {
+	case opKeep:
+		c.Keep = int(d.number(1, MaxDropped))
+	case opCopy:
 		c.Redrives.Marks = d.marks()
+	case opCopyDropped:
+		c.Redrives.Marks = d.marks()
+		c.Dropped = d.dropped()
 	}
 	return c, d.rest, d.err
 }

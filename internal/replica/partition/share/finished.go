@@ -10,8 +10,9 @@ import (
 // copy it. It is the text of Ranges, so equal sets are equal strings. The zero value means that the set is unknown.
 // That and a malformed one count as empty, which can only cause duplicates.
 //
-// A dot and the group's Redrives.Marks follow, if it has any. They must only be copied together with the set:
-// a used letter whose job still counted as finished would lose that job.
+// A dot and a second Base64 text follow if the group has Redrives.Marks or a Dropped: the marks, and then any dropped
+// jobs, which older programs ignore. Both must only be copied together with the set: a used letter whose job still
+// counted as finished would lose that job.
 type Finished string
 
 // opCopy encodes a Reset with Copy.
@@ -25,33 +26,55 @@ func (g *Group) Finished() Finished {
 	if g.Start == Unset {
 		return ""
 	}
-	return append(Ranges{{End: g.Start, Status: Done}}, g.Ranges...).finished().withMarks(g.Redrives.Marks)
+	return newFinished(g.passed(), g.Redrives.Marks, g.Dropped)
 }
 
-func (f Finished) withMarks(marks []uint64) Finished {
-	if len(marks) == 0 {
-		return f
+// passed returns the offsets below the start, and the done ones above it.
+func (g *Group) passed() Ranges {
+	return append(Ranges{{End: g.Start, Status: Done}}, g.Ranges...).done()
+}
+
+// newFinished keeps the dropped jobs that are among the done offsets.
+func newFinished(done Ranges, marks []uint64, dropped Dropped) Finished {
+	text, _ := done.MarshalText() // it never fails
+	dropped = dropped.And(done).Folded(maxCopiedDropped).And(done)
+	if len(marks) == 0 && dropped.IsZero() {
+		return Finished(text)
 	}
-	return f + "." + Finished(base64.StdEncoding.EncodeToString(appendMarks(nil, marks)))
+	rest := appendMarks(nil, marks)
+	if !dropped.IsZero() {
+		rest = dropped.append(rest)
+	}
+	return Finished(base64.StdEncoding.AppendEncode(append(text, '.'), rest))
 }
 
-func (f Finished) marks() []uint64 {
+// rest decodes what follows the dot.
+func (f Finished) rest() ([]uint64, Dropped) {
 	_, text, _ := strings.Cut(string(f), ".")
 	b, err := base64.StdEncoding.DecodeString(text)
 	d := decoder{rest: b}
-	if marks := d.marks(); err == nil && d.err == nil {
-		return marks
+	marks := d.marks()
+	if err != nil || d.err != nil {
+		return nil, Dropped{}
 	}
-	return nil
+	dropped := d.dropped()
+	if d.err != nil {
+		return marks, Dropped{}
+	}
+	return marks, dropped
 }
 
 // Into adds a known set to a Reset.
 func (f Finished) Into(c *Change) {
-	c.Copy, c.Ranges, c.Redrives.Marks = f != "", f.Ranges(), f.marks()
+	c.Copy = f != ""
+	c.Ranges = f.Ranges()
+	c.Redrives.Marks, c.Dropped = f.rest()
 }
 
 // Below returns the set of all offsets below end.
-func Below(end int64) Finished { return Ranges{{End: min(end, MaxOffset), Status: Done}}.finished() }
+func Below(end int64) Finished { return newFinished(below(end), nil, Dropped{}) }
+
+func below(end int64) Ranges { return Ranges{{End: min(end, MaxOffset), Status: Done}}.done() }
 
 func (rs Ranges) done() (done Ranges) {
 	for _, r := range rs {
@@ -62,11 +85,6 @@ func (rs Ranges) done() (done Ranges) {
 	return done
 }
 
-func (rs Ranges) finished() Finished {
-	text, _ := rs.done().MarshalText() // it never fails
-	return Finished(text)
-}
-
 // Ranges returns the offsets.
 func (f Finished) Ranges() (rs Ranges) {
 	if text, _, _ := strings.Cut(string(f), "."); len(f) > MaxFinished || rs.UnmarshalText([]byte(text)) != nil {
@@ -75,20 +93,34 @@ func (f Finished) Ranges() (rs Ranges) {
 	return rs.done()
 }
 
-// Intersect returns the offsets that are in both sets, with the marks of f.
+// Intersect returns the offsets that are in both sets, with the marks of f, and the jobs that either has dropped.
 func (f Finished) Intersect(other Finished) Finished {
-	var both Ranges
-	for a, b := f.Ranges(), other.Ranges(); len(a) > 0 && len(b) > 0; {
-		end := min(a[0].End, b[0].End)
-		both = append(both, Range{First: max(a[0].First, b[0].First), End: end, Status: Done})
-		a, b = a.after(end), b.after(end)
+	both := f.Ranges().And(other.Ranges())
+	for i := range both {
+		both[i].Status = Done
 	}
-	return both.finished().withMarks(f.marks())
+	marks, dropped := f.rest()
+	_, more := other.rest()
+	return newFinished(both, marks, Dropped{Jobs: dropped.Jobs.or(more.Jobs), Mixed: dropped.Mixed.or(more.Mixed)})
 }
 
-// From returns the state after a Reset to start with this set.
-func (f Finished) From(start int64) *Group {
-	return (&Group{Start: start, Redrives: Redrives{Marks: f.marks()}}).With(Unset, f.Ranges())
+// Exceeds reports whether f has an offset that the other set lacks.
+func (f Finished) Exceeds(other Finished) bool { return len(f.Ranges().Without(other.Ranges())) > 0 }
+
+// WithoutDropped returns the set as a cluster below featurelevel.DroppedJobs stores it.
+func (f Finished) WithoutDropped() Finished {
+	marks, dropped := f.rest()
+	if dropped.IsZero() {
+		return f
+	}
+	return newFinished(f.Ranges(), marks, Dropped{})
+}
+
+// From returns the state after a Reset to start with this set, in a log that begins at logStart.
+func (f Finished) From(start, logStart int64) *Group {
+	marks, dropped := f.rest()
+	g := &Group{Start: max(start, logStart), Redrives: Redrives{Marks: marks}, Dropped: dropped.retained(logStart)}
+	return g.With(Unset, f.Ranges())
 }
 
 // Sum returns a checksum.
@@ -98,10 +130,12 @@ func (f Finished) Sum() uint64 {
 	return hash.Sum64()
 }
 
-// Within returns f and takes its bytes from room, or else returns only the offsets below start.
+// Within returns f and takes its bytes from room, or else returns only the offsets below start, and a few ranges
+// that cover the dropped jobs among them.
 func (f Finished) Within(room *int, start int64) Finished {
 	if len(f) > *room {
-		return Below(start)
+		_, dropped := f.rest()
+		return newFinished(below(start), nil, dropped.Folded(MinDropped))
 	}
 	*room -= len(f)
 	return f

@@ -18,7 +18,8 @@ func FuzzFinished(f *testing.F) {
 	f.Add(uint64(0b1110_0111), uint64(0b0111_1101), "AQABAQ==")
 	f.Add(uint64(0), uint64(0b1010), "?")
 	f.Add(uint64(0b1010), uint64(0b0101), string(finishedOf(0b1101)))
-	f.Add(uint64(1), uint64(1), string(finishedOf(0b101).withMarks([]uint64{7, 1 << 63})))
+	f.Add(uint64(1), uint64(1), string(newFinished(finishedOf(0b101).Ranges(), []uint64{7, 1 << 63}, Dropped{})))
+	f.Add(uint64(1), uint64(1), string(newFinished(below(9), nil, Dropped{Jobs: RangesOf([]int64{7}), Mixed: RangesOf([]int64{1, 2})})))
 	f.Fuzz(func(t *testing.T, a, b uint64, text string) {
 		if got := finishedOf(a).Intersect(finishedOf(b)); got != finishedOf(a&b) {
 			t.Errorf("the intersection is %v", got.Ranges())
@@ -60,7 +61,7 @@ func TestOnlyACopyReplacesMarks(t *testing.T) {
 			t.Errorf("%+v, %v", s.Group("g").Redrives, err)
 		}
 	}
-	f(1, Below(3).withMarks(marks), marks)
+	f(1, newFinished(below(3), marks, Dropped{}), marks)
 	f(2, "", marks)
 	f(3, Below(3), nil)
 }

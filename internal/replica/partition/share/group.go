@@ -51,6 +51,7 @@ type Group struct {
 	Ranges Ranges `json:"ranges,omitempty"`
 	Lost   Losses `json:"lost,omitzero"`
 
+	Dropped  Dropped  `json:"dropped,omitzero"`
 	Redrives Redrives `json:"redrives,omitzero"`
 	// Joined may be set while Start is Unset. Older programs drop it, so only a leader's decisions may use it.
 	Joined *Joined `json:"joined,omitempty"`
@@ -61,7 +62,7 @@ const groupBytes, rangeBytes, nameBytes = 128, 24, 6
 
 // Size estimates the group's memory.
 func (g *Group) Size() int64 {
-	return groupBytes + g.Joined.size() + g.Lost.size() + g.Redrives.size() + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
+	return groupBytes + g.Joined.size() + g.Lost.size() + g.Dropped.size() + g.Redrives.size() + nameBytes*int64(len(g.Name)) + rangeBytes*int64(len(g.Ranges))
 }
 
 // Archiving returns the ranges that wait for the dead-letter topic.

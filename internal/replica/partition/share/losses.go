@@ -49,35 +49,49 @@ func (c Change) Uncounted() Change {
 		finished = finished.add(r)
 	}
 	c.Drop, c.Ranges = false, finished
+	c.Keep = 0
 	return c
 }
 
 // updated returns the group after an Update. No record counts as lost twice, even if the change is repeated.
-func (g *Group) updated(c Change, now int64) *Group {
+func (g *Group) updated(c Change, logStart, now int64) *Group {
 	next := g.With(c.Start, c.Uncounted().Ranges)
+	if g.Start == Unset {
+		next.Dropped = next.stillDone()
+	}
+	if !c.Drop {
+		return next
+	}
+	var failed Ranges
 	for _, r := range c.Ranges {
-		if !c.Drop || !r.Status.Archiving() {
-			continue
+		if r.Status.Archiving() {
+			failed = append(failed, r)
 		}
-		if available, archiving := g.countBetween(r.First, r.End); available+archiving > 0 {
-			next.Lost.Dropped = Loss{next.Lost.Dropped.Records + available + archiving, now}
-		}
+	}
+	done := g.passed().Without(g.Archiving())
+	failed = failed.Without(done)
+	if len(failed) == 0 {
+		return next
+	}
+	next.Lost.Dropped = Loss{Records: next.Lost.Dropped.Records + failed.Count(), Time: now}
+	if c.Keep > 0 {
+		next.Dropped.Jobs = next.Dropped.Jobs.or(failed)
+		next.Dropped = next.Dropped.retained(logStart).Folded(c.Keep)
 	}
 	return next
 }
 
-// countBetween counts the unfinished offsets from first up to end.
-func (g *Group) countBetween(first, end int64) (available, archiving int64) {
+// countAvailable counts the offsets from first up to end that are still to be delivered.
+func (g *Group) countAvailable(first, end int64) (n int64) {
 	for rest := g.Ranges; first < end; {
 		rest = rest.after(first)
 		r := rest.head(first)
-		if first = min(r.End, end); r.Status.Archiving() {
-			archiving += first - r.First
-		} else if r.Status == Available {
-			available += max(first-max(r.First, g.Start), 0)
+		first = min(r.End, end)
+		if r.Status == Available {
+			n += max(first-max(r.First, g.Start), 0)
 		}
 	}
-	return available, archiving
+	return n
 }
 
 // maxMarkers bounds State.Markers.
@@ -98,10 +112,9 @@ func (s *State) Remove(logStart, now int64) {
 		if g.Start == Unset || g.Start >= logStart {
 			continue
 		}
-		lost, _ := g.countBetween(g.Start, logStart)
+		lost := g.countAvailable(g.Start, logStart)
 		for _, offset := range s.Markers {
-			marker, _ := g.countBetween(offset, min(offset+1, logStart))
-			lost -= marker
+			lost -= g.countAvailable(offset, min(offset+1, logStart))
 		}
 		if g = g.With(logStart, nil); lost > 0 {
 			g.Lost.Removed = Loss{g.Lost.Removed.Records + lost, now}

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// Redrive makes the finished offsets in Ranges available again, in the same epoch.
+// Redrive makes the finished offsets in Ranges available again, in the same epoch, and takes them out of Group.Dropped.
 const Redrive Op = 7
 
 const (
@@ -73,6 +73,7 @@ func (g *Group) Redriven(c Change, logStart int64) (*Group, error) {
 	if len(next.Ranges) > max(len(g.Ranges), MaxRedriveRanges) {
 		return nil, ErrBacklog
 	}
+	next.Dropped = g.Dropped.Without(c.Ranges).Folded(MaxDropped)
 	next.Redrives = c.Redrives
 	next.Redrives.End = max(g.Redrives.End, g.Start)
 	return next, nil

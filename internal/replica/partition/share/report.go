@@ -10,7 +10,13 @@ type Report struct {
 	Dropped  *int64 `json:"dropped"`
 	Removed  int64  `json:"removed"`
 	LastLoss int64  `json:"last_loss_at,omitempty"` // Unix ms
+	// Redrivable counts Dropped.Jobs. It is nil while the feature level does not keep them.
+	Redrivable *int64 `json:"redrivable"`
+	Mixed      int64  `json:"mixed,omitempty"` // counts the further offsets of Dropped.Mixed
 }
+
+// HasDropped reports whether a redrive would find dropped jobs.
+func (r Report) HasDropped() bool { return r.Mixed > 0 || r.Redrivable != nil && *r.Redrivable > 0 }
 
 // Plus adds up the reports of two partitions.
 func (r Report) Plus(o Report) Report {
@@ -21,5 +27,9 @@ func (r Report) Plus(o Report) Report {
 	if r.Dropped != nil && o.Dropped != nil {
 		sum.Dropped = new(*r.Dropped + *o.Dropped)
 	}
+	if r.Redrivable != nil && o.Redrivable != nil {
+		sum.Redrivable = new(*r.Redrivable + *o.Redrivable)
+	}
+	sum.Mixed = r.Mixed + o.Mixed
 	return sum
 }

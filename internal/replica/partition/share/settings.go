@@ -14,7 +14,7 @@ type Settings struct {
 	Earliest, ByDuration bool
 	ResetAge             time.Duration
 
-	DeadLetterTopic string // empty: rejected and exhausted records are dropped
+	DeadLetterTopic string // empty: rejected and exhausted records go to Group.Dropped
 	CopyRecords     bool   // dead letters have the records' keys and values
 
 	// A released record waits for Backoff, and twice as long after each further delivery, up to MaxBackoff.

@@ -242,7 +242,7 @@ func TestCommandsAreFenced(t *testing.T) {
 	const gone = -2
 	do := func(op Op, counter uint64, start int64, want error, wantStart int64, ranges ...Range) {
 		t.Helper()
-		err, got := s.Apply(Change{op, "a:b", Epoch{1, counter}, start, ranges, false, false, Redrives{}}, 3, 0), int64(gone)
+		err, got := s.Apply(Change{op, "a:b", Epoch{1, counter}, start, ranges, false, 0, false, Dropped{}, Redrives{}}, 3, 0), int64(gone)
 		if g := s.Group("a:b"); g != nil {
 			got = g.Start
 		}
@@ -287,7 +287,9 @@ func TestMalformedAcknowledgements(t *testing.T) {
 
 func FuzzDecodeChange(f *testing.F) {
 	f.Add(redriveOf(1, 3, 5).Append(nil))
-	f.Add(Change{Update, "g", Epoch{}, 4, Ranges{{5, 7, 2, Available}, {7, MaxOffset, 0, Done}}, false, false, Redrives{}}.Append(nil))
+	f.Add(Change{Op: Update, Group: "g", Start: 4, Ranges: Ranges{{5, 7, 2, Available}, {7, MaxOffset, 0, Done}}}.Append(nil))
+	f.Add(dropOf(2, 1, 3, 5).Append(nil))
+	f.Add(Change{Op: Reset, Copy: true, Epoch: Epoch{Term: 1}, Start: 9, Dropped: Dropped{Jobs: RangesOf([]int64{7}), Mixed: RangesOf([]int64{1, 2})}}.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, _, err := DecodeChange(b)
 		if err != nil {

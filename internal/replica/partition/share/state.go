@@ -50,8 +50,13 @@ type Change struct {
 	Ranges Ranges `json:"-"`
 	// Drop makes an Update finish its archiving ranges without dead letters, and count them as lost.
 	Drop bool `json:"-"`
-	// Copy makes a Reset also replace Redrives.Marks. It needs featurelevel.Queues.
+	// Keep, if positive, makes a Drop add its jobs to Group.Dropped, and is the number of ranges that this may then
+	// have. It needs featurelevel.DroppedJobs.
+	Keep int `json:"-"`
+	// Copy makes a Reset also replace Redrives.Marks and Dropped. It needs featurelevel.Queues.
 	Copy bool `json:"-"`
+	// Dropped is that of a Copy. Unless it is empty, it needs featurelevel.DroppedJobs.
+	Dropped Dropped `json:"-"`
 	// Redrives replaces the group's in a Redrive, except for its End.
 	Redrives Redrives `json:"-"`
 }
@@ -117,17 +122,17 @@ func (s *State) Apply(c Change, logStart, now int64) error {
 	case c.Op == Redrive:
 		return s.redrive(c, g, logStart)
 	case c.Op != Update:
-		return s.command(c, g, now)
+		return s.command(c, g, logStart, now)
 	case g == nil:
 		return ErrNoState
 	case g.Epoch != c.Epoch:
 		return FencedError{g.Epoch}
 	}
-	s.put(g.updated(c, now))
+	s.put(g.updated(c, logStart, now))
 	return nil
 }
 
-func (s *State) command(c Change, g *Group, now int64) error {
+func (s *State) command(c Change, g *Group, logStart, now int64) error {
 	hash := fnv.New64a()
 	hash.Write([]byte(c.Group))
 	same := func(d Deletion) bool { return d.Group == hash.Sum64() }
@@ -160,6 +165,7 @@ func (s *State) command(c Change, g *Group, now int64) error {
 	case g != nil && c.Op == Reset:
 		next.Lost, next.Redrives = g.Lost, g.Redrives
 		next.Redrives.End = 0
+		next.Dropped = g.Dropped
 	case g != nil && c.Op == Initialize:
 		next = g.With(Unset, nil)
 	case g != nil && c.Op == Advance:
@@ -173,6 +179,10 @@ func (s *State) command(c Change, g *Group, now int64) error {
 	if c.Copy && !slices.Equal(next.Redrives.Marks, c.Redrives.Marks) {
 		next.Redrives.Count, next.Redrives.Marks = next.Redrives.Count+1, c.Redrives.Marks
 	}
+	if c.Copy {
+		next.Dropped = c.Dropped.retained(logStart)
+	}
+	next.Dropped = next.stillDone()
 	next.Epoch = c.Epoch
 	s.put(next)
 	return nil
@@ -190,11 +200,17 @@ func (s *State) put(g *Group) {
 	}
 }
 
-// Trim raises the groups' starts to the log start.
+// Trim raises the groups' starts to the log start, and forgets the dropped jobs below it.
 func (s *State) Trim(logStart int64) {
 	for _, g := range s.Groups {
 		if g.Start != Unset && g.Start < logStart {
-			s.put(g.With(logStart, nil))
+			g = g.With(logStart, nil)
+			s.put(g)
+		}
+		if g.Dropped.hasBelow(logStart) {
+			next := new(*g)
+			next.Dropped = g.Dropped.retained(logStart)
+			s.put(next)
 		}
 	}
 }
@@ -202,7 +218,9 @@ func (s *State) Trim(logStart int64) {
 // KeepStarts forgets the groups' ranges: acknowledgements, delivery counts and waiting dead letters.
 func (s *State) KeepStarts() {
 	for _, g := range s.Groups {
-		s.put(&Group{Name: g.Name, Epoch: g.Epoch, Start: g.Start, Lost: g.Lost})
+		next := &Group{Name: g.Name, Epoch: g.Epoch, Start: g.Start, Lost: g.Lost, Dropped: g.Dropped}
+		next.Dropped = next.stillDone()
+		s.put(next)
 	}
 }
 

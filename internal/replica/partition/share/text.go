@@ -24,6 +24,9 @@ func (g *Group) String() string {
 	if g.Lost != (Losses{}) {
 		b = fmt.Appendf(b, ", %d dropped, %d removed", g.Lost.Dropped.Records, g.Lost.Removed.Records)
 	}
+	if !g.Dropped.IsZero() {
+		b = fmt.Appendf(b, ", %d redrivable, %d mixed", g.Dropped.Jobs.Count(), g.Dropped.Mixed.Count())
+	}
 	return string(b)
 }
 

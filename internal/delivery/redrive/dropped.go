@@ -1,0 +1,114 @@
+package redrive
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+// droppedJobs is a run's progress with the jobs of one partition that failed without a dead-letter topic.
+type droppedJobs struct {
+	known bool
+	// due has what the state had at the first look and still has, less what this run has given back. Jobs that
+	// keep failing would otherwise keep the run going.
+	due                share.Dropped
+	redriven, repeated int64 // offsets of Dropped.Jobs, and further ones of Dropped.Mixed
+}
+
+// follow takes note of the group's state, which may be nil.
+func (d *droppedJobs) follow(g *share.Group) {
+	switch {
+	case g == nil:
+		d.due = share.Dropped{}
+	case d.known:
+		d.due = g.Dropped.And(d.due.All())
+	default:
+		d.due = g.Dropped
+	}
+	d.known = true
+}
+
+// count records that due offsets were given back.
+func (d *droppedJobs) count(offsets share.Ranges) {
+	jobs := d.due.Jobs.And(offsets).Count()
+	d.redriven += jobs
+	d.repeated += offsets.Count() - jobs
+	d.due = d.due.Without(offsets)
+}
+
+// findDropped adds queues for the partitions that have dropped jobs, or whose leaders do not say.
+func (r *run) findDropped(ctx context.Context) error {
+	var offsets clientutil.GroupOffsets
+	err := retry(ctx, r.Timeout, func(ctx context.Context) error {
+		offsets = clientutil.ShareOffsets(ctx, kadm.NewClient(r.client), []string{r.Group})[r.Group]
+		return offsets.Err
+	})
+	if err != nil {
+		return fmt.Errorf("get the group's offsets: %w", err)
+	}
+	positions := offsets.Positions(nil)
+	reporting, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	clientutil.AddShareReports(reporting, r.client, r.Group, positions)
+	for _, p := range positions {
+		switch report := p.Queue; {
+		case report == nil, report.HasDropped():
+			r.letters.queueOf(partition{topic: p.Topic, index: p.Partition})
+		case report.Redrivable == nil && r.DeadLetterTopic == "":
+			return errLevel
+		}
+	}
+	return nil
+}
+
+// advanceDropped gives back as many dropped jobs as it can. It returns nil if none are left.
+func (r *run) advanceDropped(ctx context.Context, q *queue) error {
+	q.dropped.follow(q.state)
+	if q.dropped.due.IsZero() {
+		return nil
+	}
+	if q.state.Start == share.Unset {
+		return errUnstarted
+	}
+	offsets := q.dropped.due.Jobs
+	if r.RepeatFinished {
+		offsets = q.dropped.due.All()
+	}
+	for some := range slices.Chunk(offsets, rangesAtOnce) {
+		if !r.Execute {
+			q.dropped.count(some)
+			continue
+		}
+		if err := r.reopenDropped(ctx, q, some); err != nil {
+			return err
+		}
+	}
+	if mixed := q.dropped.due.CountMixed(); mixed > 0 {
+		return fmt.Errorf("%w: more jobs failed than the group could list, and the oldest lie among %d offsets from %d on; "+
+			"--repeat-finished delivers all of those again, also the finished ones", ErrMixed, mixed, q.dropped.due.Mixed[0].First)
+	}
+	return nil
+}
+
+func (r *run) reopenDropped(ctx context.Context, q *queue, offsets share.Ranges) error {
+	change := share.Change{
+		Op: share.Redrive, Epoch: q.state.Epoch, Start: share.Unset, Ranges: offsets,
+		Redrives: share.Redrives{Count: q.state.Redrives.Count + 1, Token: rand.Uint64(), Marks: q.state.Redrives.Marks},
+	}
+	next, err := q.state.Redriven(change, 0)
+	if err != nil {
+		return err
+	}
+	q.sent = &request{change: change, dropped: offsets}
+	if err := r.commit(ctx, q); err != nil {
+		return err
+	}
+	q.state = next
+	return nil
+}
