@@ -348,3 +348,11 @@ func TestEachRiskNeedsItsValue(t *testing.T) {
 	f("Job/raftsman-apply", "--accept-loss", "acceptLoss=true")
 	wantTexts(t, render(t, "raftsman"), map[string][]string{"StatefulSet/raftsman": {"podAntiAffinity:map[requiredDuringScheduling"}})
 }
+
+func TestPodMonitorWithALoginOpensNothing(t *testing.T) {
+	resources := render(t, "raftsman", "--set=prometheus.podMonitor.enabled=true,prometheus.podMonitor.loginSecret=scraper")
+	wantTexts(t, resources, map[string][]string{"PodMonitor/raftsman-node": {"password:map[key:password name:scraper]", "username:map[key:username name:scraper]"}})
+	if strings.Contains(fmt.Sprint(resources), "--public-metrics") {
+		t.Error("the metrics are public")
+	}
+}

@@ -101,11 +101,13 @@ racks:
   nodeLabel: topology.kubernetes.io/zone
 
 prometheus:
-  # Serve /metrics without a login, and add the prometheus.io annotations to the pods.
+  # Serve the metrics that name no topic, group or mirror without a login, and add the
+  # prometheus.io annotations to the pods.
   enabled: false
   podMonitor: # for the Prometheus Operator
     enabled: false
     labels: {}
+    loginSecret: "" # a Secret with the keys username and password, for all metrics; prometheus.enabled is then not needed
 
 # "required" gives each node a host of its own, and a pod that finds none stays Pending. "preferred"
 # lets nodes share a host, as in a test cluster of one machine, whose loss can then lose records.

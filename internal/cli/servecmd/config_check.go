@@ -75,6 +75,12 @@ func (n *nodeFlags) check(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if n.sharesDataDir {
+		err := n.checkSharedDir(ctx)
+		if err != nil && !errors.Is(err, errEtcdSilent) { // a node waits for etcd
+			return err
+		}
+	}
 	unplaced, way := n.entry()
 	return node.Check(ctx, unplaced, way)
 }

@@ -37,6 +37,9 @@ func TestSharedDirStartsNoEmptyNodesInAUsedCluster(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "holds none of its nodes") {
 		t.Fatalf("an empty directory: %v", err)
 	}
+	if err := flags.check(t.Context()); !strings.Contains(fmt.Sprint(err), "holds none of its nodes") {
+		t.Errorf("config check: %v", err)
+	}
 
 	etcd.Stop() // a restart does not need it
 	node := filepath.Join(dir, "node-7")

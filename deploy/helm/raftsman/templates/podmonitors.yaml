@@ -28,6 +28,11 @@ spec:
   podMetricsEndpoints:
     - port: https
       scheme: https
+      {{- with $.Values.prometheus.podMonitor.loginSecret }}
+      basicAuth:
+        username: {name: {{ quote . }}, key: username}
+        password: {name: {{ quote . }}, key: password}
+      {{- end }}
       tlsConfig:
         serverName: {{ last . | quote }}
         {{- with $.Values.tls.existingSecret }}

@@ -16,8 +16,8 @@
 {{- if and .etcd.endpoints (not $hasEtcdLogin) (not .etcd.insecure) }}
 {{- fail "an etcd that takes no certificate or login lets anybody grant any right: set etcd.clientCertSecret or etcd.user, or accept that with etcd.insecure=true" }}
 {{- end }}
-{{- if and .prometheus.podMonitor.enabled (not .prometheus.enabled) }}
-{{- fail "the PodMonitor scrapes without a login: also set prometheus.enabled" }}
+{{- if and .prometheus.podMonitor.enabled (not .prometheus.podMonitor.loginSecret) (not .prometheus.enabled) }}
+{{- fail "the PodMonitor scrapes without a login: set prometheus.podMonitor.loginSecret, or also set prometheus.enabled" }}
 {{- end }}
 {{- if and .racks.enabled (or (.config).rack (.config).config) }}
 {{- fail "config.rack and config.config would override racks.enabled: remove them" }}
