@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // configs are the layers of this node's configuration in a view.
@@ -121,8 +122,12 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 	var names []cluster.TopicName
 	var at []int
 	tiering := b.tieringRules(ctx)
+	check := b.lossCheck()
+	check.countTopics(ctx, changes, tiering)
 	for i, c := range changes {
 		switch is, err := b.alterFactor(ctx, c, validateOnly); {
+		case is && err == nil && validateOnly:
+			errs[i] = check.decide(ctx, c, check.ofFactor(c))
 		case is:
 			errs[i] = err
 		case c.Resource.Type != kafka.ConfigTopic && c.SetsShares() && b.Store.View().Level.Level < featurelevel.ShareGroups:
@@ -130,11 +135,11 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 		case c.Resource.Type == kafka.ConfigGroup && c.SetsBackoff() && b.Store.View().Level.Level < featurelevel.Queues:
 			errs[i] = kafka.Errorf(kerr.InvalidConfig, "the back-off of share groups needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Queues)
 		case c.Resource.Type == kafka.ConfigGroup:
-			errs[i] = b.alterGroup(ctx, c, validateOnly)
+			errs[i] = b.alterGroup(ctx, c, check, validateOnly)
 		case c.Resource.Type != kafka.ConfigTopic:
-			errs[i] = b.alterBroker(ctx, c, validateOnly)
+			errs[i] = b.alterBroker(ctx, c, check, validateOnly)
 		case validateOnly:
-			errs[i] = b.checkTopicChange(c, tiering)
+			errs[i] = b.checkTopicChange(ctx, c, tiering, check)
 		default:
 			names, at = append(names, cluster.TopicName{Name: c.Resource.Name}), append(at, i)
 		}
@@ -143,7 +148,7 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 		return errs
 	}
 	stored, rev := b.Store.EditTopics(ctx, "alter topic", names, func(j int, t *cluster.Topic) error {
-		return b.alterTopic(t, changes[at[j]], tiering)
+		return b.alterTopicUnlessLost(ctx, t, changes[at[j]], tiering, check)
 	})
 	for j, i := range at {
 		errs[i] = b.alterError(stored[j])
@@ -153,12 +158,21 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 }
 
 // checkTopicChange says whether a topic could be altered so.
-func (b *Broker) checkTopicChange(c kafka.ConfigChange, tiering tieringRules) error {
+func (b *Broker) checkTopicChange(ctx context.Context, c kafka.ConfigChange, tiering tieringRules, check lossCheck) error {
 	t, ok := b.Store.View().Topics.Lookup(c.Resource.Name)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}
-	return b.alterError(b.alterTopic(&t, c, tiering))
+	return b.alterError(b.alterTopicUnlessLost(ctx, &t, c, tiering, check))
+}
+
+// alterTopicUnlessLost is alterTopic with the decision about what the change loses.
+func (b *Broker) alterTopicUnlessLost(ctx context.Context, t *cluster.Topic, c kafka.ConfigChange, tiering tieringRules, check lossCheck) error {
+	before := *t
+	if err := b.alterTopic(t, c, tiering); err != nil {
+		return err
+	}
+	return check.decide(ctx, c, check.ofTopic(c, before, *t))
 }
 
 // alterTopic changes a topic's configuration, which is a copy.
@@ -178,7 +192,7 @@ func (b *Broker) alterTopic(t *cluster.Topic, c kafka.ConfigChange, tiering tier
 }
 
 // alterBroker changes what is set for this node, or for all of them.
-func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validateOnly bool) error {
+func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, check lossCheck, validateOnly bool) error {
 	if fixed := c.ReadOnly(); len(fixed) > 0 {
 		return kafka.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(fixed, ", "))
 	}
@@ -202,6 +216,9 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validate
 		if err == nil {
 			err = checkTieredDefaults(v, brokers.With(source, set), brokers.With(source, next))
 		}
+		if err == nil {
+			err = check.decideDefaults(ctx, c, source, set, next)
+		}
 		return next, err
 	}
 	if validateOnly {
@@ -218,7 +235,7 @@ func (b *Broker) alterBrokerError(err error) error {
 	if bad, ok := errors.AsType[config.Invalid](err); ok {
 		return kafka.Errorf(kerr.InvalidRequest, "%s", bad)
 	}
-	return b.clusterError(err)
+	return b.alterError(err)
 }
 
 // alterError gives an error of a change of configurations its Kafka code.
@@ -226,6 +243,9 @@ func (b *Broker) alterError(err error) error {
 	var bad config.Invalid
 	if errors.As(err, &bad) {
 		return configError(bad)
+	}
+	if refusal, ok := errors.AsType[losses.Refusal](err); ok {
+		return kafka.Errorf(kerr.PolicyViolation, "%s", refusal.Error())
 	}
 	return b.clusterError(err)
 }

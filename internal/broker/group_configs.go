@@ -30,7 +30,7 @@ func (b *Broker) groupEntries(v *cluster.View, group string) (entries []config.E
 }
 
 // alterGroup changes what is set for a group, which need not exist.
-func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateOnly bool) error {
+func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, check lossCheck, validateOnly bool) error {
 	v := b.Store.View()
 	if v.Level.Level < featurelevel.Transactions {
 		return kafka.Errorf(kerr.UnsupportedVersion, "group configurations need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
@@ -40,6 +40,9 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 		next, err := brokers.AlterGroup(set, c.Change)
 		if len(set) == 0 && len(next) > 0 && len(v.GroupConfigs) >= cluster.MaxConfiguredGroups {
 			return nil, kafka.Errorf(kerr.PolicyViolation, "%d groups have configurations, which is the limit: delete those of unused groups", len(v.GroupConfigs))
+		}
+		if err == nil {
+			err = check.decide(ctx, c, check.ofGroup(c, set, next))
 		}
 		return next, err
 	}

@@ -54,6 +54,7 @@ type Options struct {
 	Groups       *coordinator.Manager
 	Transactions *transactions.Manager
 	ProducerIDs  *producerid.Allocator
+	Counter      *Counter
 	Logger       *slog.Logger
 }
 

@@ -64,6 +64,8 @@ type Mirror struct {
 type Promotion struct {
 	Topics []string `json:"topics,omitempty"` // names or patterns; none means all
 	Force  bool     `json:"force,omitempty"`  // without waiting for the source
+	// AcceptLoss lets the settings here delete what the source keeps. It is stored from featurelevel.AcceptedLoss on.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// Decided is set by the controller, which then promotes the topics and removes the Promotion.
 	Decided bool `json:"decided,omitempty"`
 	// Next is a waiting promotion that this forced one has overtaken. It continues afterwards.
@@ -142,6 +144,12 @@ func ValidateMirrorName(name string) error {
 
 // Selects reports whether a promotion, which may be nil, covers a topic.
 func (p *Promotion) Selects(topic string) bool { return p != nil && matchesAny(p.Topics, topic) }
+
+// Accepted reports whether a stored promotion may lose what the source keeps. Below the feature level that stores
+// the acceptance, only its request is checked.
+func (v *View) Accepted(p Promotion) bool {
+	return p.AcceptLoss || v.Level.Level < featurelevel.AcceptedLoss
+}
 
 // Decided reports whether a promotion is under way that can no longer be cancelled.
 func (m Mirror) Decided() bool { return m.Promote != nil && m.Promote.Decided }

@@ -127,14 +127,19 @@ func (m Mirror) clone() Mirror {
 // after combines a new request with an undecided one, which may be nil. No topic drops out, because its
 // producers may already be retrying here.
 func (p Promotion) after(old *Promotion) *Promotion {
+	if old != nil && old.AcceptLoss {
+		p.AcceptLoss = true
+	}
 	switch p.Next = nil; {
 	case old == nil, len(p.Topics) == 0 && (p.Force || !old.Force):
 	case old.Force && !p.Force:
-		return &Promotion{Topics: old.Topics, Force: true, Next: p.after(old.Next)}
+		return &Promotion{Topics: old.Topics, Force: true, AcceptLoss: p.AcceptLoss, Next: p.after(old.Next)}
 	case p.Force && !old.Force:
 		p.Next = old
 	case len(old.Topics) == 0:
-		return old
+		all := *old
+		all.AcceptLoss = p.AcceptLoss
+		return &all
 	default:
 		p.Topics, p.Next = slices.Compact(slices.Sorted(slices.Values(slices.Concat(old.Topics, p.Topics)))), old.Next
 	}
@@ -164,6 +169,10 @@ func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
 		return last, fmt.Errorf("%w: the source's cluster id cannot change; create another mirror", ErrInvalidMirror)
 	}
 	next.ID, next.Refused, next.Switch = last.ID, "", last.Switch
+	if next.Promote != nil && v.Level.Level < featurelevel.AcceptedLoss {
+		next.Promote = new(*next.Promote)
+		next.Promote.AcceptLoss = false
+	}
 	if err := next.fitSwitch(last); err != nil {
 		return last, err
 	}

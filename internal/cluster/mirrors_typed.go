@@ -78,7 +78,7 @@ func applyMirror(value []byte, last Mirror) (m Mirror, remove bool, err error) {
 	default:
 		m.Promote = new(Promotion)
 		if err := parseTyped(typed.Promote, m.Promote); err != nil {
-			return last, false, fmt.Errorf("promote: %w (its fields are topics and force)", err)
+			return last, false, fmt.Errorf("promote: %w (its fields are topics, force and accept_loss)", err)
 		}
 	}
 	if m.Config, err = typedConfig(last.Config, typed.Config); err != nil {

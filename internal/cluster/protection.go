@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // Refusals of a deletion. The errors that wrap them name the remedy.
@@ -67,6 +68,33 @@ func (s *Store) CurrentTopic(ctx context.Context, name string) Topic {
 		}
 	}
 	return s.View().Topics.Get(name)
+}
+
+// CurrentTopics returns a view that has every change of a topic from before the call, if etcd responds.
+func (s *Store) CurrentTopics(ctx context.Context) *View {
+	if s.Connected() {
+		if cur, err := s.get(ctx, clientv3.OpGet(s.keys.Topic(""), append(clientv3.WithLastRev(), clientv3.WithKeysOnly())...)); err == nil {
+			s.CatchUp(ctx, modRevision(cur.first(0)))
+		}
+	}
+	return s.View()
+}
+
+// topicDefaults returns the settings for all nodes.
+func (v *View) topicDefaults() config.Brokers {
+	return config.Brokers{{Source: config.DynamicDefaultBroker, Values: v.Configs[0].Config, Level: v.Level.Level}}
+}
+
+// checkKeepsRecords refuses an operator's put that would let a protected topic lose records. Nobody counts them here.
+func checkKeepsRecords(name string, last, next Topic, defaults config.Brokers) error {
+	before := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: last.Config}}
+	after := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: next.Config}}
+	for _, l := range losses.Between(before, after) {
+		if l.Protected {
+			return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}} and wait for topic_id`, l, config.DeletionProtection)
+		}
+	}
+	return nil
 }
 
 // HasTopic asks etcd whether a topic exists. Its only error is ErrUnavailable.

@@ -49,21 +49,21 @@ func checkTopicFields(value []byte) error {
 }
 
 // explainTopic says why a value is no Topic: it is wrong, or the controller will complete it.
-func explainTopic(name string, value []byte, last Topic, invalid error) error {
+func explainTopic(name string, value []byte, last Topic, defaults config.Brokers, invalid error) error {
 	if len(value) > maxValue {
 		return invalid
 	}
-	_, _, err := completeTopic(name, value, last)
+	_, _, err := completeTopic(name, value, last, defaults)
 	return cmp.Or(err, errIncomplete)
 }
 
 // completeTopic applies a typed value to the last valid one. A new topic has no id yet.
-func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool, err error) {
+func completeTopic(name string, value []byte, last Topic, defaults config.Brokers) (t Topic, remove bool, err error) {
 	typed, err := parseTopic(value)
 	if err != nil {
 		return t, false, err
 	}
-	return typed.apply(name, last)
+	return typed.apply(name, last, defaults)
 }
 
 func parseTopic(value []byte) (typed typedTopic, err error) {
@@ -76,7 +76,7 @@ func parseTopic(value []byte) (typed typedTopic, err error) {
 	return typed, nil
 }
 
-func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, err error) {
+func (typed typedTopic) apply(name string, last Topic, defaults config.Brokers) (t Topic, remove bool, err error) {
 	switch {
 	case typed.ID != "" && typed.ID != last.ID:
 		return t, false, errors.New("it is incomplete, and its topic_id is not that of a known topic: leave topic_id out")
@@ -113,6 +113,9 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 		return t, false, err
 	}
 	if err := config.CheckRegistry(name, last.ID == "", last.Config, t.Config); err != nil {
+		return t, false, err
+	}
+	if err := checkKeepsRecords(name, last, t, defaults); err != nil {
 		return t, false, err
 	}
 	switch m := typed.Mirror; {
@@ -217,9 +220,9 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	if _, deleted := v.Deleted[history.last.ID]; deleted {
 		history.last = Topic{}
 	}
-	earlier, skipped := history.merge(name)
+	earlier, skipped := history.merge(name, v.topicDefaults())
 	typed, malformed := parseTopic(kv.Value)
-	t, remove, invalid := typed.after(earlier).apply(name, history.last)
+	t, remove, invalid := typed.after(earlier).apply(name, history.last, v.topicDefaults())
 	if errors.Is(invalid, errUnsized) {
 		f.unsized[name] = kv.ModRevision
 		f.s.opts.Logger.Error("invalid value in etcd; the topic was not created", "key", key, "revision", kv.ModRevision, "err", invalid)

@@ -10,7 +10,7 @@ var knownTopic = Topic{ID: "id", Partitions: 3, ReplicationFactor: 3, Placed: 3,
 func TestCompleteTopic(t *testing.T) {
 	f := func(last Topic, value, want string) {
 		t.Helper()
-		topic, _, err := completeTopic("t", []byte(value), last)
+		topic, _, err := completeTopic("t", []byte(value), last, nil)
 		got, _ := Encode(topic)
 		if err != nil {
 			got = []byte(err.Error())
@@ -31,6 +31,9 @@ func TestCompleteTopic(t *testing.T) {
 	f(protected, `{"delete":true}`, "is protected")
 	f(protected, `{"delete":true,"config":{"deletion.protection.enable":false}}`, "is protected")
 	f(knownTopic, `{"delete":true,"config":{"deletion.protection.enable":true}}`, "is protected") // as an overwritten put leaves it
+	f(protected, `{"config":{"retention.ms":"1d"}}`, "retention.ms goes from 7d to 1d, but it is protected")
+	f(protected, `{"config":{"retention.ms":"1d","deletion.protection.enable":false}}`, "but it is protected")
+	f(protected, `{"config":{"retention.ms":"30d"}}`, `"retention.ms":"2592000000"`)
 	f(protected, `{}`, `"deletion.protection.enable":"true"`)
 	f(knownTopic, `{"retention_ms":-1}`, `belong in "config"`)
 	f(knownTopic, `{"partitons":5}`, "did you mean")
@@ -43,7 +46,7 @@ func TestCompleteTopic(t *testing.T) {
 func FuzzCompleteTopic(f *testing.F) {
 	f.Add([]byte(`{"partitions":4,"placed":0,"config":{"retention.ms":"7d"},"replicas":{"0":[1]}}`))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		got, _, err := completeTopic("t", value, knownTopic)
+		got, _, err := completeTopic("t", value, knownTopic, nil)
 		if err == nil && (got.ID != knownTopic.ID || got.Placed != knownTopic.Placed || got.Partitions < knownTopic.Partitions || got.check() != nil) {
 			t.Fatalf("%s makes %+v", value, got)
 		}

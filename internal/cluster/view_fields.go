@@ -99,7 +99,7 @@ func putTopic(d *draft, k parsedKey, it item) error {
 	if known {
 		d.next.Topics.Set(k.name, last)
 	}
-	return explainTopic(k.name, it.value, d.next.Topics.Get(k.name), err)
+	return explainTopic(k.name, it.value, d.next.Topics.Get(k.name), d.next.topicDefaults(), err)
 }
 
 // pagesField drops a node's status together with its first page.

@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 const (
@@ -78,24 +81,29 @@ func (c *Cluster) Plan(ctx context.Context, want *Document, opts Options) (*Plan
 		return nil, err
 	}
 	plan, refused := newPlan(want, have, opts, c.User)
+	check := requests{node: c.Node, validateOnly: true, verdicts: map[clientutil.ConfigResource]losses.Verdict{}}
 	for _, s := range plan.checks() {
-		_, more, err := s.run(ctx, requests{c.Node, true}, checkSize)
+		_, more, err := s.run(ctx, check, checkSize)
 		if err != nil {
 			return nil, fmt.Errorf("validate the changes: %w", err)
 		}
 		refused = append(refused, more...)
 	}
+	plan.addVerdicts(check.verdicts)
 	// The requests for users and ACLs cannot be validated.
 	if len(refused) == 0 && !have.unsecured && !have.mayAlter && len(plan.addedACLs)+len(plan.removedACLs)+len(plan.passwords)+len(plan.removedUsers) > 0 {
 		return plan, fmt.Errorf("check the permission to change users and ACLs: %w", kerr.ClusterAuthorizationFailed)
 	}
-	return plan, refused.err()
+	return plan, cmp.Or(refused.err(), plan.verdict.Check(true))
 }
+
+// CheckLoss returns a losses.Refusal if the plan deletes records or offsets that exist, unless its options accept that.
+func (p *Plan) CheckLoss() error { return p.verdict.Check(p.acceptLoss) }
 
 // Apply makes the changes, and stops after the first stage that fails. It returns those that the node confirmed.
 func (c *Cluster) Apply(ctx context.Context, plan *Plan) (done []Change, err error) {
 	for _, s := range plan.stages() {
-		made, refused, err := s.run(ctx, requests{node: c.Node}, batchSize)
+		made, refused, err := s.run(ctx, requests{node: c.Node, acceptLoss: plan.acceptLoss}, batchSize)
 		if done = append(done, made...); err == nil {
 			err = refused.err()
 		}

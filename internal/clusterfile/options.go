@@ -15,7 +15,7 @@ type Options struct {
 	Prefixes []string
 	// SkipMirrored creates no topic that a mirror selects.
 	SkipMirrored bool
-	// AcceptLoss lets the changes delete records, offsets and jobs that exist.
+	// AcceptLoss lets the changes delete records and group offsets that exist.
 	AcceptLoss bool
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // Change is one difference between a document and a cluster.
@@ -43,6 +44,10 @@ type Plan struct {
 	// Warnings are about anything else.
 	Warnings Problems
 
+	// verdict has the elements of Losses, in the same order: only addLoss adds to them.
+	verdict    losses.Verdict
+	acceptLoss bool
+
 	topics, cluster, unpinned, factors, groups []step[alteration]
 	created                                    []step[kmsg.CreateTopicsRequestTopic]
 	grown                                      []step[kmsg.CreatePartitionsRequestTopic]
@@ -73,6 +78,7 @@ func newPlan(want *Document, have *state, opts Options, caller string) (*Plan, P
 	maps.Copy(p.result.groups, have.groups)
 	maps.Copy(p.result.acls, have.acls)
 	p.Warnings = slices.Clone(want.warnings)
+	p.acceptLoss = opts.AcceptLoss
 	p.planCluster()
 	for _, name := range union(want.topics, have.topics, cmp.Compare) {
 		if _, exists := have.topics[name]; exists {

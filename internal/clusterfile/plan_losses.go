@@ -7,7 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/losses"
 )
@@ -30,13 +33,66 @@ func (p *planner) planLosses() {
 		case l.Of == losses.Topic && (t.config != nil || l.Setting == config.ReplicationFactor):
 			line = t.line
 		}
-		p.Losses.addf(line, "%s", l)
+		p.addLoss(line, l)
 	}
 	// The document's author sees the settings that it lists.
 	maps.DeleteFunc(after.Topics, func(name string, _ losses.Settings) bool { return p.want.topics[name].config != nil })
 	for _, text := range losses.Overrides(before.Brokers, after.Brokers, after.Topics) {
 		p.Warnings.addf(p.want.cluster.line, "%s", text)
 	}
+}
+
+func (p *Plan) addLoss(line int, l losses.Loss) {
+	p.Losses.addf(line, "%s", l)
+	p.verdict.Losses = append(p.verdict.Losses, l)
+}
+
+// addVerdicts adds what the node says that the plan deletes. Kafka and earlier versions give no verdicts, and then
+// each loss of records or offsets counts as a deletion.
+func (p *Plan) addVerdicts(verdicts map[clientutil.ConfigResource]losses.Verdict) {
+	deleted := p.deletions(verdicts)
+	counted := map[losses.Loss]bool{}
+	for _, l := range deleted {
+		counted[cause(l)] = true
+	}
+	planned := p.verdict.Losses
+	warnings := p.Losses
+	lines := map[losses.Loss]int{}
+	p.verdict.Losses = nil
+	p.Losses = nil
+	for i, l := range planned {
+		lines[cause(l)] = warnings[i].Line
+		if len(verdicts) == 0 {
+			l.Deletes = l.Kind == losses.Records && l.Name != "" || l.Kind == losses.Offsets
+		}
+		if !counted[cause(l)] {
+			p.addLoss(warnings[i].Line, l)
+		}
+	}
+	for _, l := range deleted {
+		p.addLoss(lines[cause(l)], l)
+	}
+}
+
+// deletions returns the losses that affect what exists. The node checks new defaults against the topics' present
+// settings, so for a topic that the plan changes, only its own verdict counts: see pinned.
+func (p *Plan) deletions(verdicts map[clientutil.ConfigResource]losses.Verdict) (all []losses.Loss) {
+	changed := map[string]bool{}
+	for _, s := range p.topics {
+		changed[s.Name] = true
+		all = append(all, verdicts[clientutil.TopicResource(s.Name)].Losses...)
+	}
+	for _, l := range verdicts[clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeBroker}].Losses {
+		if !changed[l.Name] {
+			all = append(all, l)
+		}
+	}
+	return slices.DeleteFunc(all, func(l losses.Loss) bool { return !l.Deletes })
+}
+
+// cause returns the part of a loss that the plan and the node both know.
+func cause(l losses.Loss) losses.Loss {
+	return losses.Loss{Of: l.Of, Name: l.Name, Setting: l.Setting, From: l.From, To: l.To}
 }
 
 // checkOwnAccess refuses a plan that would take a permission from the caller before a change that needs it.

@@ -3,6 +3,7 @@ package clusterfile
 import (
 	"maps"
 
+	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -29,10 +30,11 @@ func (p *planner) mayCreate(name string) bool {
 	switch {
 	case mirror == "":
 	case p.SkipMirrored:
-		p.Warnings.addf(line, "topic %s is left to mirror %s, which has not copied it yet: repeat the command afterwards", name, mirror)
+		p.Warnings.addf(line, "topic %s is left to mirror %s, which has not copied it yet: repeat the command afterwards, or give --skip-mirrored=false for a local topic", name, mirror)
 		return false
 	default:
-		p.Losses.addf(line, "topic %s is created as a local topic, so mirror %s cannot copy the source's topic of that name: on a standby, give --skip-mirrored", name, mirror)
+		p.addLoss(line, losses.Loss{Kind: losses.Copies, Of: losses.Topic, Name: name,
+			Effect: "is created as a local topic, so mirror " + mirror + " cannot copy the source's topic of that name"})
 	}
 	return true
 }

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 const requestTimeoutMillis = 30_000
@@ -18,14 +20,32 @@ const requestTimeoutMillis = 30_000
 type requests struct {
 	node         kmsg.Requestor
 	validateOnly bool // not for users and ACLs
+	acceptLoss   bool
+	// verdicts collects the node's, if it is not nil. The caller then decides about them.
+	verdicts map[clientutil.ConfigResource]losses.Verdict
 }
 
-func (r requests) alterConfigs(ctx context.Context, parts []alteration) (results []error, err error) {
-	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: parts, ValidateOnly: r.validateOnly}).RequestWith(ctx, r.node)
-	for i := 0; err == nil && i < len(resp.Resources); i++ {
-		results = append(results, clientutil.Code(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage))
+func (r requests) alterConfigs(ctx context.Context, parts []alteration) (results []error, _ error) {
+	for i := range parts {
+		losses.Ask(&parts[i], r.acceptLoss)
 	}
-	return results, err
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: parts, ValidateOnly: r.validateOnly}).RequestWith(ctx, r.node)
+	if err != nil {
+		return nil, err
+	}
+	for _, result := range resp.Resources {
+		err := clientutil.Code(result.ErrorCode, result.ErrorMessage)
+		if verdict, found := losses.VerdictOf(&result); found && r.verdicts != nil {
+			of := clientutil.ConfigResource{Type: result.ResourceType, Name: result.ResourceName}
+			verdict.Losses = append(r.verdicts[of].Losses, verdict.Losses...) // a topic's factor has a request of its own
+			r.verdicts[of] = verdict
+			if verdict.Deletes() && errors.Is(err, kerr.PolicyViolation) {
+				err = nil
+			}
+		}
+		results = append(results, err)
+	}
+	return results, nil
 }
 
 func (r requests) createTopics(ctx context.Context, parts []kmsg.CreateTopicsRequestTopic) (results []error, err error) {

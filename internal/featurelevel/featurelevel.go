@@ -73,6 +73,8 @@ const (
 	EtcdStorage = 9
 	// DroppedJobs has the entries and manifests with which share groups remember the jobs that they have dropped.
 	DroppedJobs = 9
+	// AcceptedLoss has accept_loss in a mirror's promotion.
+	AcceptedLoss = 9
 )
 
 // Node is a node as its level is judged.

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 
@@ -14,7 +15,7 @@ import (
 // Mirrors manages the copies of other clusters. mirror.Service documents the methods.
 type Mirrors interface {
 	Create(ctx context.Context, name string, m cluster.Mirror) error
-	Update(ctx context.Context, name string, change func(*cluster.Mirror)) error
+	Update(ctx context.Context, name string, change func(*cluster.Mirror), acceptLoss bool) error
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
 	Promote(ctx context.Context, name string, p cluster.Promotion) error
@@ -46,6 +47,8 @@ type MirrorUpdate struct {
 	Rate              *int64             `json:"rate,omitempty"`
 	ReplicationFactor *int16             `json:"replication_factor,omitempty"`
 	Config            map[string]*string `json:"config,omitempty"` // merged; null removes a setting
+	// AcceptLoss lets Config delete records that were copied.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // Apply changes a definition, but not the slices and maps that it had.
@@ -82,7 +85,11 @@ func mirrors(mux routes, opts Options) {
 				if err := byProgram(r); err != nil && r.Method == http.MethodPost {
 					return nil, err
 				}
-				return f(r, r.PathValue("name"))
+				result, err := f(r, r.PathValue("name"))
+				if refused, ok := errors.AsType[report.Refusal](err); ok {
+					return nil, visibleRefusal(refused, describer(r, opts))
+				}
+				return result, err
 			})
 		})
 	}
@@ -109,7 +116,7 @@ func mirrors(mux routes, opts Options) {
 		return opts.Preflight(ctx, name, def)
 	}))
 	route("POST /mirrors/{name}/update", http.StatusOK, withBody(func(ctx context.Context, name string, u MirrorUpdate) (any, error) {
-		return MirrorChanged{name, "updated"}, m.Update(ctx, name, u.Apply)
+		return MirrorChanged{name, "updated"}, m.Update(ctx, name, u.Apply, u.AcceptLoss)
 	}))
 	route("POST /mirrors/{name}/promote", http.StatusOK, withBody(func(ctx context.Context, name string, p cluster.Promotion) (any, error) {
 		return MirrorChanged{name, "promoting"}, m.Promote(ctx, name, p)

@@ -83,6 +83,21 @@ func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirro
 	return m
 }
 
+// visibleRefusal is the response to a change that would lose what the source keeps.
+func visibleRefusal(all report.Refusal, may func(auth.Resource) bool) error {
+	var shown report.Refusal
+	for _, e := range all.Loss {
+		hidden := map[string]bool{}
+		for _, topic := range e.Topics {
+			hidden[topic] = !may(auth.Topic(topic))
+		}
+		shown.Loss = append(shown.Loss, visibleLoss(e, hidden, may))
+	}
+	lines := shown.Lines()
+	last := len(lines) - 1
+	return refusal(http.StatusConflict, "this would lose what the source keeps: "+strings.Join(lines[:last], "; "), lines[last])
+}
+
 // visibleLoss keeps an entry's kind and figures, so that no caller takes a loss for none.
 func visibleLoss(e report.Lost, hidden map[string]bool, may func(auth.Resource) bool) report.Lost {
 	e.Message = maskNames(e.Message, hidden)

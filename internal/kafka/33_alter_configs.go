@@ -30,7 +30,7 @@ func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterC
 		rr := kmsg.NewAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
 		err := cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName))
-		change := ConfigChange{Change: config.Change{Replace: true}}
+		change := ConfigChange{Change: config.Change{Replace: true}, MayDescribe: s.describer(x)}
 		for _, c := range r.Configs {
 			op, refused := configOp(r.ResourceType, config.Set, c.Name, c.Value)
 			change.Ops, err = append(change.Ops, op), cmp.Or(err, refused)

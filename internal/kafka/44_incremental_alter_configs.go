@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339)
@@ -18,7 +19,7 @@ import (
 //
 // Sets and deletes; appends to lists and takes from them. What is not named
 // stays. Any node takes it for topics and for all brokers; a broker takes its
-// own.
+// own. With the tag of losses.Ask, a change that deletes records has to be accepted.
 
 func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
@@ -37,7 +38,11 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(ops, movesReplicas) {
 			err = s.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
 		}
-		change := ConfigChange{Change: config.Change{Ops: ops}}
+		change := ConfigChange{Change: config.Change{Ops: ops}, MayDescribe: s.describer(x)}
+		if asked, acceptLoss := losses.Asked(r); asked {
+			change.Verdict = new(losses.Verdict)
+			change.AcceptLoss = acceptLoss
+		}
 		for _, c := range r.Configs {
 			change.Authors = clientutil.AddAuthor(change.Authors, c.Name, &c.UnknownTags)
 		}
@@ -60,6 +65,9 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 		rr := &resp.Resources[rs.at[i]]
 		s.unexpected(x, rr.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
+		if verdict := rs.changes[i].Verdict; verdict != nil {
+			verdict.AddTo(rr)
+		}
 	}
 	return resp
 }

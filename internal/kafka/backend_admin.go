@@ -3,8 +3,10 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // Administration is what the administrative APIs ask of the node. Methods take
@@ -108,6 +110,13 @@ type ConfigChange struct {
 	Resource ConfigResource
 	config.Change
 	Authors map[string]string // see cluster.GroupConfig
+
+	// Verdict is nil for Kafka's clients. Otherwise the backend fills it in, and refuses a change that deletes
+	// what exists unless AcceptLoss is set. It refuses that for a protected topic in either case.
+	Verdict    *losses.Verdict
+	AcceptLoss bool
+	// MayDescribe says what the verdict and a refusal may name.
+	MayDescribe func(auth.Resource) bool
 }
 
 // LogDir is a directory with replicas.

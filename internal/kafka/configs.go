@@ -35,6 +35,15 @@ func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
 	return auth.Cluster()
 }
 
+// describer returns whether a request's caller may learn of a topic or group. Whoever may read a group's
+// settings knows its name.
+func (s *Server) describer(x *exchange) func(auth.Resource) bool {
+	return func(r auth.Resource) bool {
+		readsGroup := r.Type == auth.GroupType && s.opts.Gate.Permits(x.caller, auth.DescribeConfigs, r)
+		return readsGroup || s.opts.Gate.Permits(x.caller, auth.Describe, r)
+	}
+}
+
 // authorizeDeadLetters requires write permission on the dead-letter topic that a change sets, because
 // the nodes then write to it on the caller's behalf. The group may subscribe to any topic later, so read permission
 // is checked when records are copied. For that the caller becomes the author, unless it may change ACLs anyway.

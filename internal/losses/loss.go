@@ -36,14 +36,46 @@ const (
 	Group   Resource = "group"
 )
 
+// A Cut selects the oldest records of each partition. A negative limit does not apply.
+type Cut struct {
+	Millis  int64 `json:"ms"`                // those that have reached this age; 0 is all of them
+	Bytes   int64 `json:"bytes"`             // and those that do not fit into this size
+	Evicted bool  `json:"evicted,omitempty"` // instead, those that are only in tiered storage
+}
+
+// AllRecords leaves nothing.
+var AllRecords = olderThan(0)
+
+func olderThan(millis int64) Cut { return Cut{Millis: millis, Bytes: -1} }
+
+// A Count says how much of a topic a Cut selects.
+type Count struct {
+	Records   int64 `json:"records,omitempty"`   // an upper bound
+	Uncounted int   `json:"uncounted,omitempty"` // partitions whose leaders gave no count
+}
+
 // A Loss is one consequence of a change.
 type Loss struct {
-	Kind   Kind
-	Of     Resource
-	Name   string // see State
-	effect string
+	Kind   Kind     `json:"kind"`
+	Of     Resource `json:"of,omitempty"`
+	Name   string   `json:"name,omitempty"` // see State
+	Effect string   `json:"effect"`
 	// Setting is the cause, with its values in effect. It is empty for Access.
-	Setting, From, To string
+	Setting string `json:"setting,omitempty"`
+	From    string `json:"from,omitempty"`
+	To      string `json:"to,omitempty"`
+	// Cut has the records at stake, or for Offsets the commits.
+	Cut Cut `json:"-"`
+	// Protected says that the records are those of a topic that was protected before the change.
+	Protected bool `json:"protected,omitempty"`
+
+	// A node sets the remaining fields.
+
+	// Deletes says that records or offsets which exist are affected, or that this is unknown.
+	Deletes bool `json:"deletes,omitempty"`
+	Count
+	// Hidden says that Name and Count were removed, because the caller may not describe the resource.
+	Hidden bool `json:"hidden,omitempty"`
 }
 
 func lostAccess(principal string, ops []auth.Operation, r auth.Resource) Loss {
@@ -51,52 +83,80 @@ func lostAccess(principal string, ops []auth.Operation, r auth.Resource) Loss {
 	for i, op := range ops {
 		names[i] = op.String()
 	}
-	return Loss{Kind: Access, effect: fmt.Sprintf("you (%s) lose your own access: %s on %s", principal, strings.Join(names, ", "), r)}
+	return Loss{Kind: Access, Effect: fmt.Sprintf("you (%s) lose your own access: %s on %s", principal, strings.Join(names, ", "), r)}
 }
 
 func (l Loss) String() string {
-	if l.Of != Cluster && l.Name == "" {
+	switch {
+	case l.Hidden:
+		return l.about(string(l.Of) + "s that you may not describe")
+	case l.Of != Cluster && l.Name == "":
 		return l.about(string(l.Of) + "s that inherit the setting")
 	}
 	return l.about(string(l.Of) + " " + l.Name)
 }
 
 func (l Loss) about(subject string) string {
-	text := strings.TrimSpace(subject + " " + l.effect)
+	text := strings.TrimSpace(subject + " " + l.Effect)
 	if l.Setting == "" {
 		return text
 	}
-	return fmt.Sprintf("%s: %s goes from %s to %s", text, l.Setting, cmp.Or(config.Readable(l.Setting, l.From), `""`), cmp.Or(config.Readable(l.Setting, l.To), `""`))
+	from := cmp.Or(config.Readable(l.Setting, l.From), `""`)
+	to := cmp.Or(config.Readable(l.Setting, l.To), `""`)
+	return fmt.Sprintf("%s: %s goes from %s to %s%s", text, l.Setting, from, to, l.Count.describe())
 }
 
-// Describe returns one line for all topics or groups that have the same loss.
-func Describe(all []Loss) (lines []string) {
+func (c Count) describe() (text string) {
+	if c.Records > 0 {
+		text = fmt.Sprintf(", which affects up to %d of the existing records", c.Records)
+	}
+	if c.Uncounted > 0 {
+		text += fmt.Sprintf(", and no leader has counted the records of %d of the partitions", c.Uncounted)
+	}
+	return text
+}
+
+// Describe returns one line for all topics or groups that have the same loss. It names all of them, because nothing
+// may be lost unnamed.
+func Describe(all []Loss) []string { return describe(all, len(all)) }
+
+func describe(all []Loss, maxNames int) (lines []string) {
 	var distinct []Loss
 	names := map[Loss][]string{}
+	sums := map[Loss]Count{}
 	for _, l := range all {
-		name := l.Name
-		l.Name = ""
-		if _, seen := names[l]; !seen {
-			distinct, names[l] = append(distinct, l), nil
+		alike := l
+		alike.Name = ""
+		alike.Count = Count{}
+		alike.Cut = Cut{}
+		sum, seen := sums[alike]
+		if !seen {
+			distinct = append(distinct, alike)
 		}
-		if name != "" {
-			names[l] = append(names[l], name)
+		sums[alike] = Count{Records: sum.Records + l.Records, Uncounted: sum.Uncounted + l.Uncounted}
+		if l.Name != "" {
+			names[alike] = append(names[alike], l.Name)
 		}
 	}
-	for _, l := range distinct {
-		if len(names[l]) == 0 {
+	for _, alike := range distinct {
+		l := alike
+		l.Count = sums[alike]
+		if len(names[alike]) == 0 {
 			lines = append(lines, l.String())
 		} else {
-			lines = append(lines, l.about(list(l.Of, names[l])))
+			lines = append(lines, l.about(list(l.Of, names[alike], maxNames)))
 		}
 	}
 	return lines
 }
 
-// list names all of them, because nothing may be lost unnamed.
-func list(of Resource, names []string) string {
+func list(of Resource, names []string, maxNames int) string {
 	if len(names) == 1 {
 		return string(of) + " " + names[0]
 	}
-	return fmt.Sprintf("%d %ss (%s)", len(names), of, strings.Join(names, ", "))
+	shown := strings.Join(names[:min(len(names), maxNames)], ", ")
+	if len(names) > maxNames {
+		shown += ", …"
+	}
+	return fmt.Sprintf("%d %ss (%s)", len(names), of, shown)
 }

@@ -1,7 +1,6 @@
 // Package losses says what a change of settings would delete, skip or stop protecting. Between is the only
-// place with such rules: apply, the config commands, the console, promotions and switches show its result.
-//
-// Between is pure. Preview and Read get its input from a cluster, with the Kafka protocol.
+// place with such rules, and is pure. A node counts what its result deletes, and refuses the change by that Verdict.
+// Commands, the HTTP API and the console ask for the verdict with a Change.
 //
 // A mirror reports the result as settings_loss, and not in loss. That list is about what has not been copied, and
 // released scripts wait for it to become empty.
@@ -12,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -24,6 +24,8 @@ type Settings = map[string]string
 // State is the part of a cluster's settings that a change concerns.
 type State struct {
 	Brokers config.Brokers
+	// OtherNodes has the own settings of other nodes than that of Brokers. No change alters them.
+	OtherNodes []Settings
 	// The name "" stands for all topics or groups that have no settings of their own.
 	Topics, Groups map[string]Settings
 	// Caller makes the change. It is nil if it is unknown, or the ACLs do not change.
@@ -34,14 +36,22 @@ type State struct {
 // Between returns what is lost if one state replaces another. A topic or group that after lacks has no settings.
 func Between(before, after State) []Loss {
 	all := settingLosses(before, after)
-	// One node's own settings must not hide what happens on the others.
-	before.Brokers, after.Brokers = before.Brokers.With(config.DynamicBroker, nil), after.Brokers.With(config.DynamicBroker, nil)
 	seen := make(map[Loss]bool, len(all))
 	for _, l := range all {
 		seen[l] = true
 	}
-	others := slices.DeleteFunc(settingLosses(before, after), func(l Loss) bool { return seen[l] })
-	return slices.Concat(all, others, accessLosses(before, after))
+	// One node's own settings must not hide what happens on the others.
+	for _, own := range slices.Concat(before.OtherNodes, []Settings{nil}) {
+		before.Brokers = before.Brokers.With(config.DynamicBroker, own)
+		after.Brokers = after.Brokers.With(config.DynamicBroker, own)
+		for _, l := range settingLosses(before, after) {
+			if !seen[l] {
+				seen[l] = true
+				all = append(all, l)
+			}
+		}
+	}
+	return append(all, accessLosses(before, after)...)
 }
 
 func settingLosses(before, after State) []Loss {
@@ -58,11 +68,12 @@ func settingLosses(before, after State) []Loss {
 func clusterLosses(before, after config.Brokers) (all []Loss) {
 	from, _ := before.Broker(config.OffsetsRetention)
 	if to, _ := after.Broker(config.OffsetsRetention); shorter(from.Value, to.Value) {
-		all = append(all, Loss{Kind: Offsets, effect: "groups may lose offsets", Setting: config.OffsetsRetention, From: from.Value, To: to.Value})
+		cut := olderThan(config.Number(to.Value) * time.Minute.Milliseconds())
+		all = append(all, Loss{Kind: Offsets, Effect: "groups may lose offsets", Setting: config.OffsetsRetention, From: from.Value, To: to.Value, Cut: cut})
 	}
 	disables := func(l config.Layer) bool { return config.DeletionDisabled(l.Values, featurelevel.Protection) } // no layer overrides that
 	if slices.ContainsFunc(before, disables) && !slices.ContainsFunc(after, disables) {
-		all = append(all, Loss{Kind: Protection, effect: "topics can be deleted", Setting: config.DeleteTopicEnable, From: "false", To: "true"})
+		all = append(all, Loss{Kind: Protection, Effect: "topics can be deleted", Setting: config.DeleteTopicEnable, From: "false", To: "true"})
 	}
 	return all
 }
@@ -84,25 +95,52 @@ func (e effective) does(policy string) bool {
 	return slices.Contains(config.Items(e.ofTopic("cleanup.policy")), policy)
 }
 
-func topicLosses(topic string, before, after effective) (all []Loss) {
-	check := func(kind Kind, effect, setting string, loses func(from, to string) bool) {
-		if from, to := before.ofTopic(setting), after.ofTopic(setting); loses(from, to) {
-			all = append(all, Loss{kind, Topic, topic, effect, setting, from, to})
+// recordLosses has the rules that delete records.
+func recordLosses(topic string, before, after effective) (all []Loss) {
+	add := func(setting string, cut Cut) {
+		all = append(all, Loss{
+			Kind: Records, Of: Topic, Name: topic, Effect: "may lose records", Cut: cut, Protected: config.Protected(before.own),
+			Setting: setting, From: before.ofTopic(setting), To: after.ofTopic(setting),
+		})
+	}
+	limit := func(setting string) int64 { return config.Number(after.ofTopic(setting)) }
+	shortens := func(setting string) bool { return shorter(before.ofTopic(setting), after.ofTopic(setting)) }
+	if after.does("delete") {
+		retention := Cut{Millis: limit("retention.ms"), Bytes: limit("retention.bytes")}
+		limited := retention.Millis >= 0 || retention.Bytes >= 0
+		if limited && !before.does("delete") {
+			add("cleanup.policy", retention)
+		}
+		if shortens("retention.ms") {
+			add("retention.ms", olderThan(retention.Millis))
+		}
+		if shortens("retention.bytes") {
+			add("retention.bytes", Cut{Millis: -1, Bytes: retention.Bytes})
 		}
 	}
-	const deletes = "may lose records"
-	if after.does("delete") {
-		limited := shorter("-1", after.ofTopic("retention.ms")) || shorter("-1", after.ofTopic("retention.bytes"))
-		check(Records, deletes, "cleanup.policy", func(string, string) bool { return limited && !before.does("delete") })
-		check(Records, deletes, "retention.ms", shorter)
-		check(Records, deletes, "retention.bytes", shorter)
-	}
 	if after.does("compact") {
-		check(Records, deletes, "cleanup.policy", func(string, string) bool { return !before.does("compact") })
-		check(Records, deletes, "delete.retention.ms", shorter)
-		check(Records, deletes, "min.compaction.lag.ms", shorter)
+		if !before.does("compact") {
+			add("cleanup.policy", olderThan(limit("min.compaction.lag.ms")))
+		}
+		for _, setting := range []string{"delete.retention.ms", "min.compaction.lag.ms"} {
+			if shortens(setting) {
+				add(setting, olderThan(limit(setting)))
+			}
+		}
 	}
-	check(Records, deletes, config.RemoteStorage, turnedOff)
+	if config.Tiered(before.own) && !config.Tiered(after.own) {
+		add(config.RemoteStorage, Cut{Evicted: true})
+	}
+	return all
+}
+
+func topicLosses(topic string, before, after effective) []Loss {
+	all := recordLosses(topic, before, after)
+	check := func(kind Kind, effect, setting string, loses func(from, to string) bool) {
+		if from, to := before.ofTopic(setting), after.ofTopic(setting); loses(from, to) {
+			all = append(all, Loss{Kind: kind, Of: Topic, Name: topic, Effect: effect, Setting: setting, From: from, To: to})
+		}
+	}
 	if config.Tiered(before.own) && config.Tiered(after.own) {
 		check(Copies, "may have new records only on the nodes' disks", "remote.log.copy.disable", turnedOn)
 	}
@@ -118,7 +156,7 @@ func topicLosses(topic string, before, after effective) (all []Loss) {
 func groupLosses(group string, before, after effective) (all []Loss) {
 	from, to := before.brokers.ShareSettings(before.own), after.brokers.ShareSettings(after.own)
 	add := func(kind Kind, effect, setting, from, to string) {
-		all = append(all, Loss{kind, Group, group, effect, setting, from, to})
+		all = append(all, Loss{Kind: kind, Of: Group, Name: group, Effect: effect, Setting: setting, From: from, To: to})
 	}
 	switch {
 	case from.DeadLetterTopic != "" && to.DeadLetterTopic == "":

@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"slices"
 	"net/netip"
 	"strings"
 	"testing"
@@ -61,6 +62,34 @@ func TestBetween(t *testing.T) {
 	f("g:share.auto.offset.reset=earliest", "", Jobs, "from earliest to latest")
 	f("g:share.auto.offset.reset=by_duration:P2D", "g:share.auto.offset.reset=by_duration:P1D", Jobs, "to by_duration:P1D")
 	f("", "g:share.auto.offset.reset=by_duration:P1D", "", "")
+}
+
+func TestCuts(t *testing.T) {
+	f := func(before, after string, want ...Cut) {
+		t.Helper()
+		var got []Cut
+		for _, l := range Between(stateOf(before), stateOf(after)) {
+			got = append(got, l.Cut)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	f("", "t:retention.ms=90", Cut{Millis: 90, Bytes: -1})
+	f("", "t:retention.bytes=5", Cut{Millis: -1, Bytes: 5})
+	f("t:cleanup.policy=compact t:retention.ms=9 t:retention.bytes=5", "t:retention.ms=9 t:retention.bytes=5", Cut{Millis: 9, Bytes: 5})
+	f("", "t:cleanup.policy=compact", AllRecords)
+	f("t:min.compaction.lag.ms=9", "t:min.compaction.lag.ms=9 t:cleanup.policy=compact", Cut{Millis: 9, Bytes: -1})
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:delete.retention.ms=9", Cut{Millis: 9, Bytes: -1})
+	f("t:remote.storage.enable=true", "t:remote.storage.enable=false", Cut{Evicted: true})
+	f("", "c:offsets.retention.minutes=2", Cut{Millis: 120_000, Bytes: -1})
+}
+
+func TestAnotherNodesDefault(t *testing.T) {
+	before := stateOf("c:log.retention.ms=-1 t:retention.ms=-1")
+	after := stateOf("c:log.retention.ms=-1")
+	before.OtherNodes = []Settings{{"log.retention.ms": "1000"}}
+	expect.That(Describe(Between(before, after))).Is(t, "[topic t may lose records: retention.ms goes from forever to 1s]")
 }
 
 func TestOwnAccess(t *testing.T) {

@@ -23,7 +23,7 @@ func Overrides(before, after config.Brokers, topics map[string]Settings) (lines 
 		})
 		if len(names) > 0 {
 			lines = append(lines, fmt.Sprintf("the new default of %s does not apply to %s, whose own value overrides it; on the primary, raftsman topic config unset TOPIC %[1]s removes that",
-				setting, list(Topic, names)))
+				setting, list(Topic, names, len(names))))
 		}
 	}
 	return lines

@@ -37,6 +37,7 @@ func (s *Service) failbackLoss(ctx context.Context, client *kgo.Client, v *clust
 		if l.Kind.Destroys() && config.Mirrored(l.Setting) {
 			e := lostBy(l)
 			e.Lasting, e.Message = deleted[l.Name] > 0 || compacts(l), "at the former primary, "+e.Message
+			e.Protected = l.Protected
 			all = append(all, e)
 		}
 	}

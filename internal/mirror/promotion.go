@@ -31,8 +31,10 @@ func wantedState(m cluster.Mirror, topic string) cluster.MirrorTopicState {
 func (r *round) settlePromotion(ctx context.Context) {
 	m := r.mirror
 	if m.Promote != nil && m.Promote.Force && !m.Decided() {
-		r.logLoss()
-		r.decide(ctx)
+		if r.settingsPermit(ctx) {
+			r.logLoss()
+			r.decide(ctx)
+		}
 		return
 	}
 	var topics []cluster.TopicName
@@ -132,7 +134,7 @@ func (r *round) promoteIfComplete(ctx context.Context, local map[string][]report
 	maps.DeleteFunc(local, func(topic string, _ []report.Partition) bool {
 		return !r.mirror.Promote.Selects(topic) || !r.view.Topics.Get(topic).Mirror.Active()
 	})
-	if !r.complete(local) {
+	if !r.complete(local) || !r.settingsPermit(ctx) {
 		return nil
 	}
 	// Copying the offsets takes time, in which the source may have got topics or records.

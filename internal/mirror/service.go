@@ -6,6 +6,7 @@
 //	planner    the local topics that the source's ones call for plan.go
 //
 // switch.go and seal.go have one cluster's part of a switch; see package switchover. recopy.go serves package recopy.
+// settings_check.go refuses what would lose records by this cluster's settings.
 // facts.go collects the input of package loss, for the status and for promotions.
 //
 // A promotion takes these steps. Each is in etcd before the next begins, so any controller can continue.
@@ -68,7 +69,7 @@ type Options struct {
 }
 
 // A Service manages mirrors from any node. Its errors wrap cluster.ErrMirrorUnknown, ErrMirrorExists,
-// ErrInvalidMirror, ErrMirrorBusy, or an error of the store.
+// ErrInvalidMirror, ErrMirrorBusy, a report.Refusal, or an error of the store.
 type Service struct {
 	opts Options
 	term atomic.Pointer[term] // nil unless this node is the controller
@@ -95,7 +96,10 @@ func (s *Service) Create(ctx context.Context, name string, m cluster.Mirror) err
 }
 
 // Update changes a mirror's definition. change may be called more than once.
-func (s *Service) Update(ctx context.Context, name string, change func(*cluster.Mirror)) error {
+func (s *Service) Update(ctx context.Context, name string, change func(*cluster.Mirror), acceptLoss bool) error {
+	if err := s.checkOverrides(ctx, name, change, acceptLoss); err != nil {
+		return err
+	}
 	return s.edit(ctx, "update", name, change)
 }
 
@@ -118,6 +122,9 @@ func (s *Service) Resume(ctx context.Context, name string) error {
 // Promote asks the controller for a promotion, and does not wait for it. It adds to a waiting promotion.
 func (s *Service) Promote(ctx context.Context, name string, p cluster.Promotion) error {
 	s.await(ctx, func(v *cluster.View) bool { return !v.Mirrors[name].Decided() })
+	if err := s.checkPromotion(ctx, name, p); err != nil {
+		return err
+	}
 	if !p.Force {
 		s.refreshACLs(ctx, name)
 	}

@@ -40,6 +40,8 @@ func (p planner) topics(src source.Cluster) (known, unknown []source.Topic) {
 type settingLoss struct {
 	report.Lost
 	Above int64 `json:"above,omitempty"` // it concerns only partitions with more bytes
+	// Cut has the records that the promotion deletes at once, if the entry is about such a limit.
+	Cut *losses.Cut `json:"cut,omitempty"`
 }
 
 // settingsLoss compares the source's settings with those that a promotion would put into effect here. It uses
@@ -69,6 +71,9 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 		if l.Setting == "retention.bytes" {
 			e.Above = config.Number(l.To)
 		}
+		if l.Kind == losses.Records && !compacts(l) {
+			e.Cut = &l.Cut
+		}
 		all = append(all, e)
 	}
 	return append(all, p.beginningRetention(unknown)...)
@@ -84,13 +89,17 @@ func (p planner) beginningRetention(topics []source.Topic) (all []settingLoss) {
 		before.Topics[t.Name]["retention.ms"], before.Topics[t.Name]["retention.bytes"] = "-1", "-1"
 	}
 	limits := map[string][]string{}
+	cuts := map[string]*losses.Cut{}
 	for _, l := range losses.Between(before, after) {
 		limit := l.Setting + "=" + config.Readable(l.Setting, l.To)
 		limits[limit] = append(limits[limit], l.Name)
+		if _, overridden := p.mirror.Config[l.Setting]; overridden { // any other value was copied from the source
+			cuts[limit] = &l.Cut
+		}
 	}
 	for _, limit := range slices.Sorted(maps.Keys(limits)) {
 		setting, _, _ := strings.Cut(limit, "=")
-		all = append(all, settingLoss{Lost: report.Lost{Kind: report.LostUnknown, Topics: limits[limit], Count: int64(len(limits[limit])),
+		all = append(all, settingLoss{Cut: cuts[limit], Lost: report.Lost{Kind: report.LostUnknown, Topics: limits[limit], Count: int64(len(limits[limit])),
 			Message: fmt.Sprintf("%s begins to delete records at the promotion, and the source's value is unknown (topics: %s); to keep all records, first run raftsman mirror set %s --config %s=-1",
 				limit, strings.Join(limits[limit], ", "), p.name, setting)}})
 	}
@@ -106,6 +115,7 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 	lasting, others := report.Loss{}, report.Loss{}
 	for _, e := range found {
 		switch {
+		case e.Lasting && e.Deletes():
 		case len(e.Topics) > 0:
 			e.Lasting = e.Lasting && slices.ContainsFunc(local[e.Topics[0]], func(p report.Partition) bool {
 				return (p.End > p.Start || p.SourceEnd != nil && *p.SourceEnd > p.Start) && (e.Above == 0 || p.Bytes > e.Above)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"sync"
 	"context"
 	"fmt"
 	"maps"
@@ -62,7 +63,15 @@ func (s *Service) List(ctx context.Context) ([]report.Mirror, error) {
 func (s *Service) Status(ctx context.Context, name string, partitions bool) (report.Mirror, error) {
 	v := s.opts.Store.View()
 	if slices.Contains(s.names(v), name) {
-		return describe(v, name, s.gather(ctx, v, name), s.observe(ctx, v, name), partitions), ctx.Err()
+		var local map[string][]report.Partition
+		var gathering sync.WaitGroup // both parts may wait for a node that is down
+		gathering.Go(func() { local = s.gather(ctx, v, name) })
+		o := s.observe(ctx, v, name)
+		if m := v.Mirrors[name]; !m.Switching() && !m.Decided() { // clients wait, and nothing can be refused any more
+			s.countDeleted(ctx, v, o.SettingsLoss)
+		}
+		gathering.Wait()
+		return describe(v, name, local, o, partitions), ctx.Err()
 	}
 	if why, _ := v.MirrorFlaw(name); why != "" {
 		return report.Mirror{}, fmt.Errorf("%w %s: its key in etcd is not valid: %s", cluster.ErrMirrorUnknown, name, why)

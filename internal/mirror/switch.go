@@ -48,12 +48,18 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 	case switchover.Check:
 		return s.checkReverse(ctx, v, name, req)
 	case switchover.Prepare:
+		if site.Mirror.Switch.State != cluster.SwitchPrepared {
+			err = s.checkPromotion(ctx, name, cluster.Promotion{AcceptLoss: req.AcceptLoss})
+		}
 		step = req.Switch.Prepare
 	case switchover.Seal:
 		step = req.Switch.Seal(req.Mirror)
 	case switchover.Confirm:
 		step = req.Switch.Confirm
 	case switchover.Reverse:
+		if req.Switch.Failback && site.Mirror.Sealing() {
+			err = s.checkFailback(ctx, v, site.Mirror, req.AcceptLoss)
+		}
 		step = req.Switch.Reverse
 	case switchover.Unseal:
 		step = req.Switch.Unseal
@@ -62,6 +68,9 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 			return site, err
 		}
 		step = req.Switch.Cancel
+	}
+	if err != nil {
+		return site, err
 	}
 	var rev int64
 	if site.Mirror, rev, err = s.opts.Store.StepSwitch(ctx, name, step); err == nil {

@@ -254,11 +254,13 @@ func (n *Node) openServices() (err error) {
 	}); err != nil {
 		return err
 	}
+	counter := &broker.Counter{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas}
+	counter.Listen()
 	n.broker = broker.New(broker.Options{
 		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns, MaxReplicasStrict: c.MaxReplicasStrict,
 		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
 		Monitor: n.monitor, Groups: n.groups, Transactions: n.transactions, ProducerIDs: n.producerIDs, Logger: n.log,
-		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers),
+		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers), Counter: counter,
 	})
 	n.onStop("broker", quietly(n.broker.Close))
 	n.admin = admin.New(admin.Options{

@@ -112,7 +112,7 @@ func TestConsoleVerdicts(t *testing.T) {
 	b.until("the overview's past", `document.querySelector("path.line") && `+drawn, 20*time.Second)
 	b.looks("busy-overview") // the README's picture
 
-	if out, err := c.raftsman("topic", "alter", "orders", "--config", "retention.ms=70s"); err != nil {
+	if out, err := c.raftsman("topic", "alter", "orders", "--config", "retention.ms=70s", "--accept-loss"); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	b.open(home + "/ui/group?name=shipping")

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/clusterfile"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 type apply struct {
@@ -44,7 +45,8 @@ func NewApply() *cobra.Command {
 		Short: "Make topics, settings, users, ACLs and quotas match a YAML file",
 		Long: `Checks the whole file, and then creates and changes what it lists. A config is complete:
 a setting that it lacks is unset. Everything else stays, unless you give --prune. No topic
-is ever deleted. Before a change that may lose something, the command warns, and at a
+is ever deleted. A file that would delete records that exist is refused without
+--accept-loss. Before other changes that may lose something, the command warns, and at a
 terminal it asks. It is safe to repeat. Each section of the file is optional:
 
   cluster:
@@ -69,8 +71,8 @@ See docs/operations/apply.md.`,
 	f.BoolVar(&a.result.DryRun, "dry-run", false, "show the difference, and change nothing")
 	f.BoolVar(&a.opts.Prune, "prune", false, "in each section that the file has, delete the users, ACLs, quotas and group settings that it lacks; a script also needs --yes")
 	f.StringArrayVar(&a.opts.Prefixes, "prune-prefix", nil, "limit --prune to users, groups, quotas and the ACLs of resources whose names begin with this; may be repeated")
-	f.BoolVar(&a.opts.SkipMirrored, "skip-mirrored", false, "for a standby: do not create the topics that a mirror selects")
-	f.BoolVar(&a.opts.AcceptLoss, "accept-loss", false, "go ahead even if the change deletes records, offsets or jobs that exist")
+	f.BoolVar(&a.opts.SkipMirrored, "skip-mirrored", true, "leave a missing topic to the mirror that selects it; false creates a local topic, which the mirror then cannot copy")
+	f.BoolVar(&a.opts.AcceptLoss, "accept-loss", false, "go ahead even if the change deletes records or group offsets that exist")
 	a.bind(cmd)
 	a.confirm.Bind(cmd)
 	a.format.Bind(cmd)
@@ -108,9 +110,16 @@ func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *cluste
 	if err != nil {
 		return err
 	}
+	refusal := plan.CheckLoss()
+	if refusal != nil && !a.result.DryRun {
+		return refusal
+	}
 	a.warn(cmd, plan.Warnings)
 	risky := a.warn(cmd, plan.Losses)
 	if a.result.DryRun {
+		if refusal != nil {
+			a.warn(cmd, clusterfile.Problems{{Err: errors.New(losses.NeedsAcceptance)}})
+		}
 		a.result.Changes = output.ListOf(plan.Changes())
 		return nil
 	}

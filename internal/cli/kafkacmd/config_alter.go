@@ -2,6 +2,7 @@ package kafkacmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/suggest"
@@ -30,6 +30,10 @@ type configAltered struct {
 
 func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, error), cmd *cobra.Command) *cobra.Command {
 	validateOnly := cmd.Flags().Bool("dry-run", false, "validate the request, show what it may lose, and change nothing")
+	var acceptLoss bool
+	if c.kind != kmsg.ConfigResourceTypeGroupConfig { // no setting of a group deletes anything
+		bindAcceptLoss(cmd, &acceptLoss)
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		resource, settings := c.resource(args)
 		if len(settings) == 0 {
@@ -51,8 +55,8 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 			} else if _, err := c.locate(ctx, cmd, adm, resource.Name); err != nil {
 				return err
 			}
-			warnings := warnOfLosses(ctx, cmd, client, resource, values)
-			if err := resource.Alter(ctx, client, values, *validateOnly); err != nil {
+			warnings, err := sendChange(ctx, cmd, client, losses.Change{Of: resource, Values: values, AcceptLoss: acceptLoss, DryRun: *validateOnly})
+			if err != nil {
 				return fmt.Errorf("change the settings: %w", err)
 			}
 			result := configAltered{values, !*validateOnly, warnings}
@@ -62,13 +66,24 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 	return c.bind(cmd)
 }
 
-// warnOfLosses prints what a change may lose, and returns it.
-func warnOfLosses(ctx context.Context, cmd *cobra.Command, client *kgo.Client, of clientutil.ConfigResource, values map[string]*string) []string {
-	warnings := losses.Preview(ctx, client, of, values)
+func bindAcceptLoss(cmd *cobra.Command, accept *bool) {
+	cmd.Flags().BoolVar(accept, "accept-loss", false, "go ahead even if the change deletes records or group offsets that exist")
+}
+
+// sendChange prints what a change may lose, and returns that.
+func sendChange(ctx context.Context, cmd *cobra.Command, client *kgo.Client, change losses.Change) (warnings []string, _ error) {
+	verdict, err := change.Send(ctx, client)
+	if errors.As(err, new(losses.Refusal)) {
+		return nil, exitcode.With(exitcode.Refused, err)
+	}
+	warnings = verdict.Warnings()
+	if change.DryRun && !change.AcceptLoss && verdict.Deletes() {
+		warnings = append(warnings, losses.NeedsAcceptance)
+	}
 	for _, text := range warnings {
 		output.Warnf(cmd.ErrOrStderr(), "%s", text)
 	}
-	return warnings
+	return warnings, err
 }
 
 // parseAssignments reads NAME=VALUE arguments, or one NAME VALUE as rpk takes it.

@@ -10,15 +10,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 func newTopicAlter() *cobra.Command {
@@ -30,6 +29,7 @@ func newTopicAlter() *cobra.Command {
 		partitions int32
 		factor     int16
 		check      bool
+		acceptLoss bool
 		timeout    time.Duration
 		format     output.Format
 	)
@@ -39,14 +39,15 @@ func newTopicAlter() *cobra.Command {
 		Long: `Changes the named settings and leaves the others. Settings take effect at once. A deleted
 setting falls back to the nodes' value or to its default. A change of the replication
 factor is an operation: the command waits for it until --timeout, after which the
-operation continues and the exit code is 5.` + choiceHelp,
+operation continues and the exit code is 5. A change that would delete records that exist
+is refused without --accept-loss.` + choiceHelp,
 		Example: `  raftsman topic set orders --config retention.ms=1d --delete-config max.message.bytes
   raftsman topic set orders --partitions 24
   raftsman topic set orders --replication-factor 3`,
 		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			changes, err := topicChanges(set, unset)
-			if err == nil && len(changes) == 0 && !cmd.Flags().Changed("partitions") && !cmd.Flags().Changed("replication-factor") {
+			values, err := topicChanges(set, unset)
+			if err == nil && len(values) == 0 && !cmd.Flags().Changed("partitions") && !cmd.Flags().Changed("replication-factor") {
 				err = errors.New("nothing to alter: give --config, --delete-config, --partitions or --replication-factor")
 			}
 			if err == nil && cmd.Flags().Changed("replication-factor") && factor < 1 {
@@ -65,25 +66,18 @@ operation continues and the exit code is 5.` + choiceHelp,
 			if err != nil {
 				return err
 			}
-			values := map[string]*string{}
-			for _, c := range changes {
-				values[c.Name] = c.Value
-			}
-			if factor > 0 {
-				values[config.ReplicationFactor] = new(fmt.Sprint(factor))
-			}
 			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (topicAltered, error) {
 				altered := topicAltered{Name: call.name, Altered: !check}
-				if len(values) > 0 {
-					topic := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: call.name}
-					altered.Warnings = warnOfLosses(ctx, cmd, call.client, topic, values)
-				}
-				err := clientutil.AlterTopicConfig(ctx, call.adm, call.name, changes, check)
+				topic := clientutil.TopicResource(call.name)
+				warnings, err := sendChange(ctx, cmd, call.client, losses.Change{Of: topic, Values: values, AcceptLoss: acceptLoss, DryRun: check})
+				altered.Warnings = warnings
 				if err == nil && partitions > 0 {
 					err = call.topics.Grow(ctx, call.name, partitions, check)
 				}
 				if err == nil && factor > 0 {
-					err = alterFactor(ctx, call.adm, call.name, factor, check)
+					replicas := map[string]*string{config.ReplicationFactor: new(fmt.Sprint(factor))}
+					warnings, err = sendChange(ctx, cmd, call.client, losses.Change{Of: topic, Values: replicas, DryRun: check})
+					altered.Warnings = append(altered.Warnings, warnings...)
 				}
 				if errors.Is(err, kerr.UnknownTopicOrPartition) {
 					return altered, cmdutil.UnknownTopic(ctx, call.adm, call.name)
@@ -105,6 +99,7 @@ operation continues and the exit code is 5.` + choiceHelp,
 	f.Int16VarP(&factor, "replication-factor", "r", 0, "the new number of replicas of each partition")
 	f.DurationVar(&timeout, "timeout", cmdutil.AdminTimeout, "how long to wait for each topic's new replication factor; 0: no limit")
 	f.BoolVar(&check, "dry-run", false, "validate the request, show what it may lose, and change nothing")
+	bindAcceptLoss(cmd, &acceptLoss)
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))
 	choice.bind(cmd, &kafka)
@@ -138,7 +133,7 @@ func (a topicAltered) table(w io.Writer) {
 }
 
 // topicChanges reads what is to be set and deleted.
-func topicChanges(set, unset []string) ([]kadm.AlterConfig, error) {
+func topicChanges(set, unset []string) (map[string]*string, error) {
 	values, err := ParseTopicConfig(set)
 	if err != nil {
 		return nil, err
@@ -151,7 +146,10 @@ func topicChanges(set, unset []string) ([]kadm.AlterConfig, error) {
 			return nil, fmt.Errorf("--delete-config %q: topics have no such setting%s", name, config.TopicHint(name))
 		}
 	}
-	return clientutil.ConfigChanges(values, unset...), nil
+	for _, name := range unset {
+		values[name] = nil
+	}
+	return values, nil
 }
 
 // completeConfigs offers the names of topics' settings.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,15 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 )
-
-// alterFactor asks for another replication factor.
-func alterFactor(ctx context.Context, adm *kadm.Client, topic string, factor int16, check bool) error {
-	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: config.ReplicationFactor, Value: new(strconv.Itoa(int(factor)))}
-	return clientutil.AlterTopicConfig(ctx, adm, topic, []kadm.AlterConfig{change}, check)
-}
 
 // awaitFactor waits until each partition has so many replicas in sync.
 func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int, timeout time.Duration) error {

@@ -84,8 +84,9 @@ func ifGiven[T any](cmd *cobra.Command, flag string, value *T) *T {
 
 func newUpdate() *cobra.Command {
 	var (
-		d     definition
-		unset []string
+		d          definition
+		unset      []string
+		acceptLoss bool
 	)
 	cmd := &cobra.Command{
 		Use:   "set NAME",
@@ -108,11 +109,13 @@ raftsman mirror status.`,
 			if encoded, _ := json.Marshal(u); string(encoded) == "{}" {
 				return exitcode.Invalid(errors.New("no flag says what to change; see raftsman mirror set --help"))
 			}
+			u.AcceptLoss = acceptLoss
 			warnOfOverrides(cmd, args[0], u.Config)
 			return d.to.change(cmd, d.format, "/"+args[0]+"/update", u)
 		},
 	}
 	d.bind(cmd)
 	cmd.Flags().StringSliceVar(&unset, "unset", nil, "names of settings that --config no longer overrides, with commas")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go ahead even if --config, such as cleanup.policy=compact, deletes copied records at once")
 	return cmd
 }

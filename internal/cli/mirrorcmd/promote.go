@@ -70,7 +70,8 @@ If settings here would delete what the source keeps, it is refused without --acc
 
 --force does not wait for the source, and lists what is lost: records, topics, group offsets,
 share groups' settings and ACLs. Open transactions are aborted, and transactions across
-partitions may be incomplete.
+partitions may be incomplete. It needs --accept-loss only if settings here would delete
+records at once.
 
 Exit codes: 0 writable; 2 usage; 3 refused; 4 cancelled; 5 unfinished after --timeout or an
 interruption.`,
@@ -105,7 +106,10 @@ func (p *promotion) run(cmd *cobra.Command) error {
 		return err
 	}
 	// Repeating the command only waits for what has been requested.
-	p.joined, p.accept.given = m.State == promoting, p.accept.given || p.wish.Force || !before.refusing
+	p.joined = m.State == promoting
+	p.accept.earlier = !before.refusing
+	p.accept.forced = p.wish.Force
+	p.wish.AcceptLoss = p.accept.given
 	if err := p.checkSettings(cmd, m); err != nil {
 		return err
 	}
@@ -122,7 +126,10 @@ func (p *promotion) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	if err := p.to.call(cmd, http.MethodPost, "/"+p.name+"/promote", p.wish, new(httpapi.MirrorChanged)); err != nil {
+	request := func() error {
+		return p.to.call(cmd, http.MethodPost, "/"+p.name+"/promote", p.wish, new(httpapi.MirrorChanged))
+	}
+	if err := sendAccepting(&p.wish.AcceptLoss, request); err != nil {
 		return err
 	}
 	defer cmdutil.LimitTime(cmd, p.timeout)()

@@ -1,12 +1,14 @@
 package mirrorcmd
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
@@ -20,18 +22,21 @@ import (
 // acceptance decides about what this cluster's settings would lose once it is writable.
 type acceptance struct {
 	given  bool
-	warned map[string]bool
+	forced bool
+	// earlier says that the promotion was requested before this command, which only waits for it.
+	earlier bool
+	warned  map[string]bool
 }
 
 func (a *acceptance) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&a.given, "accept-loss", false, "go ahead even if settings here, such as a shorter retention, delete what the source keeps")
 }
 
-// check refuses a lasting loss that is not accepted. Otherwise it warns of each entry, once.
+// check refuses as the node would, so that nothing is asked or begun first. Otherwise it warns of each entry, once.
 func (a *acceptance) check(cmd *cobra.Command, lost report.Loss) error {
-	if lasting := lost.Lasting(); len(lasting) > 0 && !a.given {
-		return exitcode.With(exitcode.Refused, fmt.Errorf("this would lose what the source keeps:\n%s\nto go ahead anyway, give --accept-loss",
-			textio.PrintableLines(strings.Join(lasting, "\n"))))
+	if refusal, ok := errors.AsType[report.Refusal](lost.Check(a.forced, a.given || a.earlier)); ok {
+		lines := textio.PrintableLines(strings.Join(refusal.Lines(), "\n"))
+		return exitcode.With(exitcode.Refused, fmt.Errorf("this would lose what the source keeps:\n%s", lines))
 	}
 	if a.warned == nil {
 		a.warned = map[string]bool{}
@@ -43,6 +48,16 @@ func (a *acceptance) check(cmd *cobra.Command, lost report.Loss) error {
 		}
 	}
 	return nil
+}
+
+// sendAccepting sends a request with the acceptance. A node of an earlier version refuses that field, and does not need it.
+func sendAccepting(accept *bool, send func() error) error {
+	err := send()
+	if *accept && cmdutil.HasStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "accept_loss") {
+		*accept = false
+		return send()
+	}
+	return err
 }
 
 // checkSettings applies the acceptance to the promotion's topics. Unless it is forced, it waits for what is unknown.

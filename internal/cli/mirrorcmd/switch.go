@@ -132,7 +132,7 @@ func (s *switching) driver(cmd *cobra.Command, name string) (*switchover.Driver,
 	u := httpapi.MirrorUpdate{From: ifGiven(cmd, "reverse-from", &given.From), Credentials: ifGiven(cmd, "reverse-credentials", &given.Credentials), Config: config}
 	return &switchover.Driver{
 		Target: side{"this cluster", cmd, &s.to.HTTPFlags}, Source: side{theSource, atSource, flags},
-		Name: name, ReverseName: s.reverseName, Define: u.Apply,
+		Name: name, ReverseName: s.reverseName, Define: u.Apply, AcceptLoss: s.accept.given,
 		Accept: func(lost report.Loss) error { return s.accept.check(cmd, lost) },
 		Approve: func(topics []string) error {
 			return s.confirm.ConfirmIfTyped(cmd, fmt.Sprintf("Stop writes to %s at the source of mirror %s?", output.Plural(len(topics), "topic", "topics"), name))
@@ -173,11 +173,14 @@ type side struct {
 }
 
 func (s side) Switch(_ context.Context, mirror string, req switchover.Request) (site switchover.Site, err error) {
-	if s.http.SkipNotFound = true; req.Step == switchover.Check {
+	s.http.SkipNotFound = true
+	if req.Step == switchover.Check || req.Switch.Failback { // the node connects to the other cluster
 		s.http.NodeTimeout = validateTimeout
 		defer func() { s.http.NodeTimeout = 0 }()
 	}
-	err = s.http.Call(s.cmd, http.MethodPost, "/mirrors/"+mirror+"/switch", req, &site)
+	err = sendAccepting(&req.AcceptLoss, func() error {
+		return s.http.Call(s.cmd, http.MethodPost, "/mirrors/"+mirror+"/switch", req, &site)
+	})
 	if err != nil && s.called == theSource && strings.Contains(err.Error(), tlsnet.PlaintextRefusal) { // it names the other cluster's flag
 		return site, switchover.Refusal{Err: errors.New("the source requires TLS: give its profile with --source-profile or --source-profile-file")}
 	}

@@ -32,6 +32,8 @@ const (
 
 	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
 
+	KindCount = byte(replication.KindUser + 57) // how many records would these limits delete
+
 	KindClock = byte(replication.KindUser + 37) // what time does the node have
 
 	kindLeaderDigest  = byte(replication.KindUser + 28) // one way: a digest of what a node leads

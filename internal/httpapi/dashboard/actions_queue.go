@@ -126,7 +126,6 @@ func alterGroup(ctx context.Context, c *call, in alterGroupRequest) (any, error)
 	}
 	out, group := new(alterResponse), clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: in.Group}
 	return out, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		out.Warnings = losses.Preview(ctx, client, group, in.Config)
-		return group.Alter(ctx, client, in.Config, in.DryRun)
+		return out.send(ctx, client, losses.Change{Of: group, Values: in.Config, DryRun: in.DryRun})
 	})
 }

@@ -62,11 +62,20 @@ func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 // alterRequest can ask for a preview, which validates the change and has its warnings.
 type alterRequest struct {
 	topicRequest
-	DryRun bool `json:"dry_run"`
+	DryRun     bool `json:"dry_run"`
+	AcceptLoss bool `json:"accept_loss"`
 }
 
 type alterResponse struct {
 	Warnings []string `json:"warnings,omitempty"`
+	Deletes  bool     `json:"deletes,omitempty"` // the change needs accept_loss
+}
+
+func (out *alterResponse) send(ctx context.Context, client *kgo.Client, change losses.Change) error {
+	verdict, err := change.Send(ctx, client)
+	out.Warnings = verdict.Warnings()
+	out.Deletes = verdict.Deletes()
+	return err
 }
 
 func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
@@ -78,11 +87,9 @@ func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
 		values[config.ReplicationFactor] = new(strconv.Itoa(int(in.Replication)))
 	}
 	out := new(alterResponse)
-	return out, c.asViewer(func(adm *kadm.Client, client *kgo.Client) error {
-		if len(values) > 0 {
-			out.Warnings = losses.Preview(ctx, client, clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: in.Topic}, values)
-		}
-		if err := clientutil.AlterTopicConfig(ctx, adm, in.Topic, clientutil.ConfigChanges(values), in.DryRun); err != nil || in.Partitions == 0 {
+	change := losses.Change{Of: clientutil.TopicResource(in.Topic), Values: values, AcceptLoss: in.AcceptLoss, DryRun: in.DryRun}
+	return out, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
+		if err := out.send(ctx, client, change); err != nil || in.Partitions == 0 {
 			return err
 		}
 		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, in.DryRun)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"time"
 	"uuid"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // topics implements the TopicService. The own Kafka server creates and deletes them, and
@@ -131,11 +133,25 @@ func (h topics) AlterTopicConfig(ctx context.Context, req *connect.Request[v1.Al
 			return nil, refuse(connect.CodeInvalidArgument, "%q is to be set and to be reset", name)
 		}
 	}
-	changes := clientutil.ConfigChanges(configValues(msg.Set), msg.Reset_...)
-	if len(changes) == 0 {
+	values := map[string]*string{}
+	maps.Copy(values, configValues(msg.Set))
+	for _, name := range msg.Reset_ {
+		values[name] = nil
+	}
+	if len(values) == 0 {
 		return nil, refuse(connect.CodeInvalidArgument, "there is nothing in set or reset")
 	}
-	if err := clientutil.AlterTopicConfig(ctx, h.g.admin.Client, msg.Name, changes, msg.ValidateOnly); err != nil {
+	change := losses.Change{Of: clientutil.TopicResource(msg.Name), Values: values, AcceptLoss: msg.AcceptLoss, DryRun: msg.ValidateOnly}
+	verdict, err := change.Send(ctx, h.g.admin.kgo)
+	if err == nil && msg.ValidateOnly {
+		err = verdict.Check(msg.AcceptLoss)
+	}
+	if refusal, ok := errors.AsType[losses.Refusal](err); ok { // the request was made with the node's rights
+		caller := auth.CallerOf(ctx)
+		refusal.Losses = losses.Hide(refusal.Losses, func(r auth.Resource) bool { return h.g.gate.Permits(&caller, auth.Describe, r) })
+		return nil, connect.NewError(connect.CodeFailedPrecondition, refusal)
+	}
+	if err != nil {
 		return nil, refusalOf("topic "+msg.Name, err)
 	}
 	return connect.NewResponse(&v1.AlterTopicConfigResponse{}), nil

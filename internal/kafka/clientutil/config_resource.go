@@ -7,10 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConfigResource is a broker or a group with settings. A broker's name is its id, or "" for all brokers.
+// ConfigResource is a topic, a broker or a group with settings. A broker's name is its id, or "" for all brokers.
 type ConfigResource struct {
 	Type kmsg.ConfigResourceType
 	Name string
+}
+
+// TopicResource returns a topic as a ConfigResource.
+func TopicResource(name string) ConfigResource {
+	return ConfigResource{Type: kmsg.ConfigResourceTypeTopic, Name: name}
 }
 
 // Describe returns the named settings, or without names all of them.
@@ -34,6 +39,12 @@ func (r ConfigResource) Alter(ctx context.Context, client kmsg.Requestor, values
 
 // AlterFor is Alter for a group's settings that others have chosen. authors are those of GroupConfig.
 func (r ConfigResource) AlterFor(ctx context.Context, client kmsg.Requestor, values map[string]*string, authors map[string]string, validateOnly bool) error {
+	_, err := SendAlteration(ctx, client, r.Alteration(values, authors), validateOnly)
+	return err
+}
+
+// Alteration returns the resource's part of a request of AlterFor.
+func (r ConfigResource) Alteration(values map[string]*string, authors map[string]string) kmsg.IncrementalAlterConfigsRequestResource {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
 	for _, c := range ConfigChanges(values) {
 		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value}
@@ -43,10 +54,16 @@ func (r ConfigResource) AlterFor(ctx context.Context, client kmsg.Requestor, val
 		SetAuthor(&change.UnknownTags, authors[c.Name])
 		resource.Configs = append(resource.Configs, change)
 	}
+	return resource
+}
+
+// SendAlteration changes one resource. It returns the node's result also with the error that the result has.
+func SendAlteration(ctx context.Context, client kmsg.Requestor, resource kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (result kmsg.IncrementalAlterConfigsResponseResource, _ error) {
 	req := kmsg.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil || len(resp.Resources) != 1 {
-		return cmp.Or(err, errNoAnswer)
+		return result, cmp.Or(err, errNoAnswer)
 	}
-	return Code(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	result = resp.Resources[0]
+	return result, Code(result.ErrorCode, result.ErrorMessage)
 }

@@ -101,22 +101,6 @@ func ConfigChanges(set map[string]*string, reset ...string) (changes []kadm.Alte
 	return changes
 }
 
-// AlterTopicConfig applies changes to a topic's settings. Without any, it sends no request.
-func AlterTopicConfig(ctx context.Context, adm *kadm.Client, topic string, changes []kadm.AlterConfig, validateOnly bool) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	alter := adm.AlterTopicConfigs
-	if validateOnly {
-		alter = adm.ValidateAlterTopicConfigs
-	}
-	all, err := alter(ctx, changes, topic)
-	if err != nil || len(all) != 1 {
-		return cmp.Or(err, errNoAnswer)
-	}
-	return Explain(all[0].Err, all[0].ErrMessage)
-}
-
 // TopicConfig returns all settings of a topic, including those at their defaults.
 func TopicConfig(ctx context.Context, adm *kadm.Client, topic string) ([]kadm.Config, error) {
 	all, err := adm.DescribeTopicConfigs(ctx, topic)

@@ -170,12 +170,18 @@ var synonymNames = func() map[string][]string {
 
 // IsTopicDefault reports whether topics inherit a broker configuration.
 func IsTopicDefault(name string) bool {
-	for _, list := range synonymNames {
+	_, inherited := DefaultFor(name)
+	return inherited
+}
+
+// DefaultFor returns the topic configuration whose default a broker configuration is.
+func DefaultFor(name string) (topicConfig string, found bool) {
+	for topicConfig, list := range synonymNames {
 		if slices.Contains(list, name) {
-			return true
+			return topicConfig, true
 		}
 	}
-	return false
+	return "", false
 }
 
 func names(list []Synonym) []string {

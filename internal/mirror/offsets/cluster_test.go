@@ -180,7 +180,7 @@ func checkShareGroups(t *testing.T, source, standby *testcluster.Cluster) {
 	}
 	const optIn = "errors.deadletterqueue.group.enable"
 	queue, limit := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "queue"}, map[string]*string{"share.delivery.count.limit": new("3")}
-	must(t, queue.Alter(ctx, there, limit, false), clientutil.AlterTopicConfig(ctx, kadm.NewClient(there), "a", clientutil.ConfigChanges(map[string]*string{optIn: new("true")}), false))
+	must(t, queue.Alter(ctx, there, limit, false), clientutil.TopicResource("a").Alter(ctx, there, map[string]*string{optIn: new("true")}, false))
 	must(t, kadm.NewClient(here).CommitAllOffsets(ctx, "taken", kadm.Offsets{"a": {0: {Topic: "a", LeaderEpoch: -1}}}))
 	for _, group := range []string{"queue", "rewound", "working", "taken"} {
 		set(group, 3)

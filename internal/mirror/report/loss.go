@@ -21,6 +21,11 @@ type Lost struct {
 	Lasting        bool `json:"lasting,omitempty"` // it would remain some seconds after the source's clients have stopped
 	Stuck          bool `json:"stuck,omitempty"`   // a fault keeps it from shrinking, so it is also lasting
 	HoldsPromotion bool `json:"holds_promotion,omitempty"`
+
+	// These belong to a SettingsLoss.
+	Records   int64 `json:"records,omitempty"`   // at most so many are deleted at once
+	Uncounted int   `json:"uncounted,omitempty"` // partitions whose leaders gave no count
+	Protected bool  `json:"protected,omitempty"` // the records are a protected topic's
 }
 
 // LossKind says what would be lost.

@@ -70,7 +70,7 @@ func (d *Driver) begin(ctx context.Context) (s cluster.Switch, err error) {
 	if err != nil {
 		return s, err
 	}
-	site, err := d.step(ctx, d.Target, d.Name, Request{Step: Prepare, Switch: cluster.Switch{Peer: d.ReverseName, Replaces: rev.Switch.ID}})
+	site, err := d.step(ctx, d.Target, d.Name, Request{Step: Prepare, Switch: cluster.Switch{Peer: d.ReverseName, Replaces: rev.Switch.ID}, AcceptLoss: d.AcceptLoss})
 	if err != nil {
 		return s, err
 	}

@@ -42,6 +42,8 @@ type Driver struct {
 	Define func(*cluster.Mirror)
 	// Accept gets what the target's settings would lose. It may be called repeatedly, and an error refuses the switch.
 	Accept func(report.Loss) error
+	// AcceptLoss is passed on to the nodes, which check that loss too.
+	AcceptLoss bool
 	// Approve is called before topics are sealed.
 	Approve func(topics []string) error
 	// Waiting says what the driver waits for, and Passed what it has achieved.
@@ -126,7 +128,7 @@ func (d *Driver) exchange(ctx context.Context, res *Result) error {
 	if err := d.retry(ctx, func() error { _, err := d.sealedEnds(ctx, s); return err }); err != nil {
 		return err
 	}
-	_, err = d.step(ctx, d.Source, d.ReverseName, Request{Step: Reverse, Switch: s})
+	_, err = d.step(ctx, d.Source, d.ReverseName, Request{Step: Reverse, Switch: s, AcceptLoss: d.AcceptLoss})
 	return err
 }
 

@@ -28,6 +28,8 @@ type Request struct {
 	Step   Step           `json:"step"`
 	Switch cluster.Switch `json:"switch,omitzero"`
 	Mirror cluster.Mirror `json:"mirror,omitzero"` // the reverse mirror, for Check and Seal
+	// AcceptLoss lets Prepare, and the Reverse of a failback, lose what the source keeps.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 const maxField = 200

@@ -26,8 +26,8 @@ func (o *operator) startClone(ctx context.Context) error {
 	}
 	deletion := fmt.Sprintf(pick(o.rnd, []string{
 		"topic delete %s --yes --if-exists",
-		"topic alter %s -c retention.ms=1",
-		"topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true",
+		"topic alter %s -c retention.ms=1 --accept-loss",
+		"topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true --accept-loss",
 	}), t.name)
 	err = o.await(ctx, func(ctx context.Context) error {
 		_, err := o.runAt(ctx, clone, strings.Fields(deletion)...)

@@ -44,7 +44,7 @@ func (o *operator) fillAndFree(ctx context.Context, t *topic) error {
 	if err := cmp.Or(o.fill(ctx, t), violates(partitionsWork, o.readAsNewGroup(ctx, t))); err != nil {
 		return err
 	}
-	remedy := pick(o.rnd, []string{"topic alter %s -c retention.ms=1000", "topic delete %s --yes"})
+	remedy := pick(o.rnd, []string{"topic alter %s -c retention.ms=1000 --accept-loss", "topic delete %s --yes"})
 	if err := cmp.Or(o.command(ctx, remedy, t.name), o.exerciseOldPartitions(ctx)); err != nil {
 		return violation{remediesWork, fmt.Errorf("after %s: %w", fmt.Sprintf(remedy, t.name), err)}
 	}

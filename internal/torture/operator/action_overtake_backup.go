@@ -37,7 +37,7 @@ func (o *operator) overtakeBackup(ctx context.Context) (err error) {
 	}
 	pause, shortened := time.Duration(3+o.rnd.IntN(10))*time.Second, make(chan error)
 	go func() {
-		shortened <- cmp.Or(pace.Sleep(ctx, pause), o.command(ctx, "topic alter %s -c retention.bytes=1048576", t.name))
+		shortened <- cmp.Or(pace.Sleep(ctx, pause), o.command(ctx, "topic alter %s -c retention.bytes=1048576 --accept-loss", t.name))
 	}()
 	overtaken, err := o.slowBackup(ctx, dir, t)
 	if err = cmp.Or(err, <-shortened); err != nil {

@@ -51,7 +51,7 @@ func (o *operator) request(ctx context.Context, t *topic) (err error) {
 			o.ledger.deleted = append(o.ledger.deleted, t.mark)
 		}
 	case t.untiering:
-		err = o.command(ctx, "topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true", t.name)
+		err = o.command(ctx, "topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true --accept-loss", t.name)
 	case !t.exists:
 		var tiering string
 		if o.Store() != nil && o.rnd.IntN(3) > 0 {

@@ -50,7 +50,7 @@ func (d *drill) startTrials(ctx context.Context) (*trials, error) {
 	t := &trials{drill: d, primary: d.primary, standby: d.standby, starts: map[string]int64{}}
 	const topic = "topic create --if-not-exists --partitions 1 -c segment.ms=5s "
 	err := cmp.Or(
-		t.must(ctx, t.standby, "cluster config set log.retention.ms="+pick(d.rnd, []string{shortRetention, "1d"})),
+		t.must(ctx, t.standby, "cluster config set --accept-loss log.retention.ms="+pick(d.rnd, []string{shortRetention, "1d"})),
 		t.must(ctx, t.primary, topic+ownTopic+" -r 3 -c retention.ms=-1"),
 		t.must(ctx, t.primary, topic+inheritingTopic+" -r 3"),
 		t.must(ctx, t.primary, topic+letterTopic+" -r 3 -c retention.ms=-1 -c errors.deadletterqueue.group.enable=true"),

@@ -41,8 +41,8 @@ func (t *trials) configure(ctx context.Context) (string, error) {
 
 // configureStandby names nothing, because the standby's settings have no effect before a promotion.
 func (t *trials) configureStandby(ctx context.Context) (string, error) {
-	return "", t.must(ctx, t.standby, pick(t.rnd, []string{
-		"cluster config set log.retention.ms=" + t.retention(),
+	return "", t.mustUnlessProtected(ctx, t.standby, pick(t.rnd, []string{
+		"cluster config set --accept-loss log.retention.ms=" + t.retention(),
 		"mirror set " + mirrorOf(t.primary) + " --config retention.ms=" + t.retention(),
 		"group config set " + rejectGroup + " errors.deadletterqueue.topic.name=",
 	}))
@@ -72,7 +72,7 @@ func (t *trials) applyFile(ctx context.Context) (string, error) {
 	t.logf("the file has %s", text)
 	line := "apply --prune --yes --prune-prefix kept- -f " + file
 	preview, err := t.previewed(ctx, t.primary, line)
-	return preview, cmp.Or(err, violates(requestsHold, t.must(ctx, t.standby, line+" --skip-mirrored")))
+	return preview, cmp.Or(err, violates(requestsHold, t.mustUnlessProtected(ctx, t.standby, line+" --accept-loss")))
 }
 
 var printedRemedy = regexp.MustCompile(`(?m)to avoid that, run raftsman (.*)$`)
@@ -83,7 +83,7 @@ func (t *trials) exchange(ctx context.Context) (named string, err error) {
 	line := pick(t.rnd, []string{switchLine, switchLine, "mirror promote " + mirrorOf(t.primary)})
 	_, err = t.execute(ctx, t.standby, line)
 	switch refused := err != nil && exitcode.Of(err) == exitcode.Refused; {
-	case refused && t.rnd.IntN(2) == 0:
+	case refused && !isProtected(err) && t.rnd.IntN(2) == 0:
 		t.count("losses accepted")
 		named, err = err.Error(), t.must(ctx, t.standby, line+" --accept-loss")
 	case refused:
@@ -96,16 +96,35 @@ func (t *trials) exchange(ctx context.Context) (named string, err error) {
 		err = violates(remediesWork, t.must(ctx, t.standby, line))
 	}
 	if err == nil && line != switchLine {
-		err = t.must(ctx, t.standby, switchLine+" --accept-loss")
+		err = t.failBack(ctx, switchLine+" --accept-loss")
 	}
 	t.primary, t.standby = t.standby, t.primary
 	return named, err
 }
 
-// previewed runs a command after its preview, which it returns. Both must succeed, or both be refused.
+// failBack lifts the protection of the former primary's topics, if that keeps it from following.
+func (t *trials) failBack(ctx context.Context, line string) error {
+	if err := t.must(ctx, t.standby, line); !isProtected(err) {
+		return err
+	}
+	for _, topic := range trialTopics {
+		if err := t.must(ctx, t.primary, "topic config set "+topic+" deletion.protection.enable=false"); err != nil {
+			return err
+		}
+	}
+	return violates(remediesWork, t.must(ctx, t.standby, line))
+}
+
+// previewed runs a command after its preview, which it returns. Both must succeed, or both be refused. A command
+// that needs --accept-loss is repeated with it.
 func (t *trials) previewed(ctx context.Context, at *DrillSite, line string) (string, error) {
 	preview, refusal := t.execute(ctx, at, line+" --dry-run")
-	switch _, err := t.execute(ctx, at, line); {
+	_, err := t.execute(ctx, at, line)
+	if err != nil && strings.Contains(err.Error(), "give --accept-loss") {
+		t.count("losses accepted")
+		_, err = t.execute(ctx, at, line+" --accept-loss")
+	}
+	switch {
 	case (err == nil) != (refusal == nil):
 		return "", violates(previewsHold, fmt.Errorf("%s: the preview says %w, and the command %w", line, cmp.Or(refusal, errSuccess), cmp.Or(err, errSuccess)))
 	case err != nil && exitcode.Of(err) != exitcode.Refused:
@@ -119,6 +138,17 @@ var errSuccess = errors.New("success")
 func (t *trials) must(ctx context.Context, at *DrillSite, line string) error {
 	_, err := t.execute(ctx, at, line)
 	return err
+}
+
+func (t *trials) mustUnlessProtected(ctx context.Context, at *DrillSite, line string) error {
+	if err := t.must(ctx, at, line); !isProtected(err) {
+		return err
+	}
+	return nil
+}
+
+func isProtected(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "a protected topic must keep its records")
 }
 
 // execute returns all that a command has printed. Unlike drill.command, it leaves the load's roles alone.

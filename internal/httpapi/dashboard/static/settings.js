@@ -60,15 +60,16 @@ function edit({ kind, name, saved }, s) {
     s.own && h("label", { class: "check" }, h("input", { type: "checkbox", name: "reset" }), " Reset it to the default"), warnings,
   ], async (/** @type {Record<string, string>} */ v, /** @type {HTMLElement} */ button) => {
     const change = { [kind]: name, config: { [s.name]: v.reset ? null : v.value } };
-    /** @type {string[]} */
-    const found = (await post(`alter-${kind}`, { ...change, dry_run: true })).warnings || [];
-    if (found.length && found.join() !== shown) {
-      shown = found.join();
+    /** @type {{warnings?: string[], deletes?: boolean}} */
+    const { warnings: found = [], deletes } = await post(`alter-${kind}`, { ...change, dry_run: true });
+    const question = JSON.stringify([change, found.length, deletes]); // without the counts, which producers change
+    if (found.length && question !== shown) {
+      shown = question;
       put(warnings, shown, () => found.map((line) => h("p", { class: "problem" }, `Warning: ${line}.`)));
       text(button, "Save anyway");
       return true;
     }
-    await post(`alter-${kind}`, change);
+    await post(`alter-${kind}`, deletes ? { ...change, accept_loss: true } : change);
     await saved();
     return false;
   });

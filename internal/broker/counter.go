@@ -1,0 +1,184 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica"
+)
+
+const (
+	// countTimeout leaves a request time for the change itself.
+	countTimeout = 6 * time.Second
+	// For countRetryWithin, partitions without a result are asked again, so that an election refuses no change.
+	countRetryWithin, countRetryPause = 2 * time.Second, 200 * time.Millisecond
+	countsPerMessage, countsAtOnce    = 500, 16
+)
+
+// A Counter asks the partitions' leaders how many records a change of settings would delete.
+type Counter struct {
+	Self     int32
+	Net      peers.Transport
+	Store    *cluster.Store
+	Leaders  *peers.Leaders
+	Replicas *replica.Manager
+}
+
+// A TopicCut is some of a topic's records.
+type TopicCut struct {
+	Topic string
+	losses.Cut
+}
+
+// A countQuery is an element of a peers.KindCount message. The response has a number for each, or null.
+type countQuery struct {
+	TopicID string     `json:"topic_id"`
+	Index   int32      `json:"partition"`
+	Cut     losses.Cut `json:"cut"`
+
+	of TopicCut
+}
+
+func (q countQuery) partition() peers.PartitionID {
+	return peers.PartitionID{TopicID: q.TopicID, Index: q.Index}
+}
+
+// Listen handles the peers' queries. It is called before the network starts.
+func (c *Counter) Listen() {
+	c.Net.Handle(peers.KindCount, func(from int32, msg []byte) ([]byte, error) {
+		var queries []countQuery
+		if err := json.Unmarshal(msg, &queries); err != nil {
+			return nil, fmt.Errorf("count queries of node %d: %w", from, err)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
+		defer cancel()
+		return json.Marshal(c.countLed(ctx, queries))
+	})
+}
+
+// Count has a result for each cut. A partition whose leader gives no count in time is Uncounted.
+func (c *Counter) Count(ctx context.Context, cuts []TopicCut) map[TopicCut]losses.Count {
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	v := c.Store.View()
+	counts := make(map[TopicCut]losses.Count, len(cuts))
+	var open []countQuery
+	for _, cut := range cuts {
+		if _, repeated := counts[cut]; repeated {
+			continue
+		}
+		t := v.Topics.Get(cut.Topic)
+		counts[cut] = losses.Count{Uncounted: int(t.Partitions)}
+		for index := range t.Partitions {
+			open = append(open, countQuery{TopicID: t.ID, Index: index, Cut: cut.Cut, of: cut})
+		}
+	}
+	began := time.Now()
+	for {
+		open = c.askLeaders(ctx, open, counts)
+		if len(open) == 0 || time.Since(began) >= countRetryWithin {
+			return counts
+		}
+		if err := pace.Sleep(ctx, countRetryPause); err != nil {
+			return counts
+		}
+	}
+}
+
+// askLeaders adds the results to counts, and returns the queries that have none.
+func (c *Counter) askLeaders(ctx context.Context, queries []countQuery, counts map[TopicCut]losses.Count) (open []countQuery) {
+	byLeader := map[int32][]countQuery{}
+	for _, q := range queries {
+		if leader, known := c.Leaders.Of(q.partition()); known {
+			byLeader[leader.Node] = append(byLeader[leader.Node], q)
+		} else {
+			open = append(open, q)
+		}
+	}
+	var mu sync.Mutex
+	var asking errgroup.Group
+	asking.SetLimit(countsAtOnce)
+	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
+		for some := range slices.Chunk(byLeader[node], countsPerMessage) {
+			asking.Go(func() error {
+				results := c.ask(ctx, node, some)
+				mu.Lock()
+				defer mu.Unlock()
+				for i, q := range some {
+					if i >= len(results) || results[i] == nil {
+						open = append(open, q)
+						continue
+					}
+					sum := counts[q.of]
+					counts[q.of] = losses.Count{Records: sum.Records + *results[i], Uncounted: sum.Uncounted - 1}
+				}
+				return nil
+			})
+		}
+	}
+	_ = asking.Wait() // a failure leaves its queries open
+	return open
+}
+
+// ask returns nil if the node does not respond, or is of an earlier version.
+func (c *Counter) ask(ctx context.Context, node int32, queries []countQuery) (results []*int64) {
+	if node == c.Self {
+		return c.countLed(ctx, queries)
+	}
+	msg, _ := json.Marshal(queries) // all of their fields encode
+	reply, err := c.Net.Call(ctx, node, raftnet.Bulk, peers.KindCount, msg)
+	if err != nil {
+		return nil
+	}
+	if err := json.Unmarshal(reply, &results); err != nil {
+		return nil
+	}
+	return results
+}
+
+func (c *Counter) countLed(ctx context.Context, queries []countQuery) []*int64 {
+	results := make([]*int64, len(queries))
+	for i, q := range queries {
+		if records, err := c.countOne(ctx, q); err == nil {
+			results[i] = &records
+		}
+	}
+	return results
+}
+
+// countOne returns the greatest count of the cut's limits, because each of them deletes from the log's start.
+func (c *Counter) countOne(ctx context.Context, q countQuery) (int64, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	p, here := c.Replicas.Get(q.partition())
+	if !here {
+		return 0, errors.New("the partition is not on this node")
+	}
+	if q.Cut.Evicted {
+		return p.CountEvicted()
+	}
+	var old, excess int64
+	var oldErr, excessErr error
+	if q.Cut.Millis >= 0 {
+		millis := min(q.Cut.Millis, replica.Forever.Milliseconds())
+		old, oldErr = p.CountOlder(ctx, time.Duration(millis)*time.Millisecond)
+	}
+	if q.Cut.Bytes >= 0 {
+		excess, excessErr = p.CountBeyond(q.Cut.Bytes)
+	}
+	return max(old, excess), errors.Join(oldErr, excessErr)
+}

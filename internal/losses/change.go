@@ -1,0 +1,81 @@
+package losses
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// A Change sets some of one resource's settings. A nil value unsets one.
+type Change struct {
+	Of         clientutil.ConfigResource
+	Values     map[string]*string
+	AcceptLoss bool
+	// DryRun only validates. It is refused for a protected topic, but not for lack of AcceptLoss.
+	DryRun bool
+}
+
+// Send makes the change, unless the node's verdict gives a Refusal. Without values, it sends nothing.
+func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error) {
+	if len(c.Values) == 0 {
+		return Verdict{}, nil
+	}
+	// A server that ignores Ask would just make the change, so validation comes first.
+	verdict, err := c.request(ctx, client, true)
+	if err != nil || c.DryRun {
+		return verdict, err
+	}
+	if err := verdict.Check(c.AcceptLoss); err != nil {
+		return verdict, err
+	}
+	_, err = c.request(ctx, client, false)
+	return verdict, err
+}
+
+func (c Change) request(ctx context.Context, client kmsg.Requestor, validateOnly bool) (Verdict, error) {
+	accepted := c.AcceptLoss || validateOnly
+	change := c.Of.Alteration(c.Values, nil)
+	Ask(&change, accepted)
+	result, err := clientutil.SendAlteration(ctx, client, change, validateOnly)
+	verdict, checked := VerdictOf(&result)
+	if refusal := verdict.Check(accepted); refusal != nil && errors.Is(err, kerr.PolicyViolation) {
+		return verdict, refusal
+	}
+	if err == nil && !checked {
+		return c.unchecked(), nil
+	}
+	return verdict, err
+}
+
+// unchecked is the verdict for a server that gives none. Any change of a setting that can delete counts as a deletion.
+func (c Change) unchecked() (v Verdict) {
+	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
+		if mayDelete(name, c.Values[name]) {
+			v.Losses = append(v.Losses, Loss{Kind: Records, Deletes: true,
+				Effect: "a change of " + name + " can delete data, and this server does not say whether it would, because it is Kafka or an earlier version"})
+		}
+	}
+	return v
+}
+
+func mayDelete(name string, value *string) bool {
+	if setting, inherited := config.DefaultFor(name); inherited {
+		name = setting
+	}
+	switch name {
+	case "retention.ms", "retention.bytes":
+		return value == nil || *value != "-1"
+	case config.RemoteStorage:
+		return value == nil || !config.Bool(*value)
+	case "cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", config.OffsetsRetention:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,143 @@
+package mirror
+
+import (
+	"sync"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+)
+
+// The checks in this file return a report.Refusal for a step that would lose what the source keeps.
+
+// checkPromotion checks a request. What a waiting promotion has accepted stays accepted.
+func (s *Service) checkPromotion(ctx context.Context, name string, p cluster.Promotion) error {
+	v := s.opts.Store.View()
+	waiting := v.Mirrors[name].Promote
+	lost := s.promotionSettingsLoss(ctx, v, name, &p)
+	if waiting != nil && v.Accepted(*waiting) {
+		lost = lost.Where(func(e report.Lost) bool { return e.Protected || !e.Concerns(waiting.Selects) })
+	}
+	return lost.Check(p.Force, p.AcceptLoss)
+}
+
+// settingsPermit holds a promotion back whose loss was not known at its request, or that was put into etcd.
+// A switch is checked before it begins, because from then on both clusters are read-only.
+func (r *round) settingsPermit(ctx context.Context) bool {
+	if r.mirror.Switching() {
+		return true
+	}
+	p := r.mirror.Promote
+	err := r.promotionSettingsLoss(ctx, r.view, r.name, p).Check(p.Force, r.view.Accepted(*p))
+	if err != nil {
+		r.wait("%v", err)
+	}
+	return err == nil
+}
+
+// promotionSettingsLoss returns a promotion's part of report.Mirror.SettingsLoss. If no entry could refuse it,
+// no leader is asked, so that a failover does not wait for a node that is down.
+func (s *Service) promotionSettingsLoss(ctx context.Context, v *cluster.View, name string, p *cluster.Promotion) report.Loss {
+	if m := v.Mirrors[name]; m.ID == "" || m.Promoted || m.Sealing() || m.Decided() {
+		return nil
+	}
+	o := s.observe(ctx, v, name)
+	if !slices.ContainsFunc(o.SettingsLoss, func(e settingLoss) bool { return e.Lasting || e.Cut != nil }) {
+		return nil
+	}
+	var counting sync.WaitGroup // both parts may wait for a node that is down
+	counting.Go(func() { s.countDeleted(ctx, v, o.SettingsLoss) })
+	local := s.gather(ctx, v, name)
+	counting.Wait()
+	return weigh(o.SettingsLoss, local, o).Where(func(e report.Lost) bool { return e.Concerns(p.Selects) })
+}
+
+// countDeleted adds to the controller's entries what they would delete at once, and whether a topic is protected.
+func (s *Service) countDeleted(ctx context.Context, v *cluster.View, found []settingLoss) {
+	var cuts []broker.TopicCut
+	for _, e := range found {
+		for _, topic := range e.Topics {
+			if e.Cut != nil {
+				cuts = append(cuts, broker.TopicCut{Topic: topic, Cut: *e.Cut})
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	counts := s.opts.Broker.Counter.Count(ctx, cuts)
+	for i := range found {
+		e := &found[i]
+		for _, topic := range e.Topics {
+			var count losses.Count
+			if e.Cut != nil {
+				count = counts[broker.TopicCut{Topic: topic, Cut: *e.Cut}]
+			}
+			deletes := count != losses.Count{}
+			losesRecords := deletes || e.Kind == report.LostRecords
+			e.Records += count.Records
+			e.Uncounted += count.Uncounted
+			e.Protected = e.Protected || losesRecords && config.Protected(v.Topics.Get(topic).Config)
+		}
+	}
+}
+
+// checkOverrides checks what a changed definition does at once. Retention waits for the promotion.
+func (s *Service) checkOverrides(ctx context.Context, name string, change func(*cluster.Mirror), acceptLoss bool) error {
+	v := s.opts.Store.View()
+	next := v.Mirrors[name]
+	next.Config = maps.Clone(next.Config)
+	change(&next)
+	if maps.Equal(next.Config, v.Mirrors[name].Config) || next.Validate() != nil { // the store reports an invalid one
+		return nil
+	}
+	p := s.plannerOf(v, name, next)
+	before := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	after := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	_, topics := p.topics(source.Cluster{})
+	for _, t := range topics {
+		here := v.Topics.Get(t.Name)
+		before.Topics[t.Name] = here.Config
+		after.Topics[t.Name], _ = p.settings(here, t)
+	}
+	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool { return !compacts(l) && !l.Cut.Evicted })
+	s.opts.Broker.CountLosses(ctx, found)
+	var lost report.Loss
+	for _, l := range found {
+		count := l.Count
+		l.Count = losses.Count{} // the refusal adds them up
+		e := lostBy(l)
+		e.Lasting = l.Deletes
+		e.Protected = l.Protected
+		e.Records = count.Records
+		e.Uncounted = count.Uncounted
+		lost = append(lost, e)
+	}
+	return lost.Check(false, acceptLoss)
+}
+
+// checkFailback checks the step after which a former primary follows the deletions of the new one.
+func (s *Service) checkFailback(ctx context.Context, v *cluster.View, m cluster.Mirror, acceptLoss bool) error {
+	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	primary, err := source.Describe(ctx, client, m)
+	if err != nil {
+		return explainTimeout(err, m)
+	}
+	lost, err := s.failbackLoss(ctx, client, v, primary)
+	if err != nil {
+		return explainTimeout(err, m)
+	}
+	return lost.Check(false, acceptLoss)
+}
