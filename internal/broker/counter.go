@@ -21,8 +21,6 @@ import (
 )
 
 const (
-	// countTimeout leaves a request time for the change itself.
-	countTimeout = 6 * time.Second
 	// For countRetryWithin, partitions without a result are asked again, so that an election refuses no change.
 	countRetryWithin, countRetryPause = 2 * time.Second, 200 * time.Millisecond
 	countsPerMessage, countsAtOnce    = 500, 16
@@ -63,7 +61,7 @@ func (c *Counter) Listen() {
 		if err := json.Unmarshal(msg, &queries); err != nil {
 			return nil, fmt.Errorf("count queries of node %d: %w", from, err)
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), losses.CountTimeout)
 		defer cancel()
 		return json.Marshal(c.countLed(ctx, queries))
 	})
@@ -71,7 +69,7 @@ func (c *Counter) Listen() {
 
 // Count has a result for each cut. A partition whose leader gives no count in time is Uncounted.
 func (c *Counter) Count(ctx context.Context, cuts []TopicCut) map[TopicCut]losses.Count {
-	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	ctx, cancel := context.WithTimeout(ctx, losses.CountTimeout)
 	defer cancel()
 	v := c.Store.View()
 	counts := make(map[TopicCut]losses.Count, len(cuts))

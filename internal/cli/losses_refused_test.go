@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/testkit/simtest"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -196,7 +196,7 @@ func TestNodeRefusesAPromotionThatDeletes(t *testing.T) {
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=true")
 	expectPost(t, west, promote, `{"accept_loss":true}`, http.StatusConflict, "a protected topic must keep its records")
 	expectPost(t, west, promote, `{"accept_loss":true,"topics":["journal"]}`, http.StatusOK, "promoting")
-	expectLine(t, 0, "", "mirror promote east --topics journal", "1 topic promoted")
+	awaitLine(t, "mirror promote east --topics journal", "1 topic promoted")
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=false")
 	expectLine(t, 0, "", "mirror promote east --force --yes --accept-loss", "2 topics promoted")
 }

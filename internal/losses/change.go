@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"time"
 	"context"
 	"errors"
 	"maps"
@@ -23,9 +24,13 @@ type Change struct {
 }
 
 // Send makes the change, unless the node's verdict gives a Refusal. Without values, it sends nothing.
+// For the settings of one node, client must be that node.
 func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error) {
 	if len(c.Values) == 0 {
 		return Verdict{}, nil
+	}
+	if c.unchecked().Deletes() {
+		client = awaitingCounts{client}
 	}
 	// A server that ignores Ask would just make the change, so validation comes first.
 	verdict, err := c.request(ctx, client, true)
@@ -53,6 +58,22 @@ func (c Change) request(ctx context.Context, client kmsg.Requestor, validateOnly
 	}
 	return verdict, err
 }
+
+// CountTimeout is how long a node may take to count what a change deletes.
+const CountTimeout = 6 * time.Second
+
+// awaitingCounts has franz-go wait CountTimeout longer for each response.
+type awaitingCounts struct{ client kmsg.Requestor }
+
+func (a awaitingCounts) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return a.client.Request(ctx, countingRequest{req})
+}
+
+// countingRequest is a kmsg.TimeoutRequest whose timeout is not sent.
+type countingRequest struct{ kmsg.Request }
+
+func (countingRequest) Timeout() int32   { return int32(CountTimeout.Milliseconds()) }
+func (countingRequest) SetTimeout(int32) {}
 
 // unchecked is the verdict for a server that gives none. Any change of a setting that can delete counts as a deletion.
 func (c Change) unchecked() (v Verdict) {

@@ -19,6 +19,9 @@ import (
 type kafkaServer struct{ changes int }
 
 func (s *kafkaServer) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if counting, ok := req.(countingRequest); ok {
+		req = counting.Request
+	}
 	if !req.(*kmsg.IncrementalAlterConfigsRequest).ValidateOnly {
 		s.changes++
 	}

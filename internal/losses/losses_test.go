@@ -1,8 +1,8 @@
 package losses
 
 import (
-	"slices"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 

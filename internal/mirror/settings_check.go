@@ -1,10 +1,10 @@
 package mirror
 
 import (
-	"sync"
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"

@@ -1,11 +1,11 @@
 package mirror
 
 import (
-	"sync"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/loss"

@@ -55,7 +55,11 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 			} else if _, err := c.locate(ctx, cmd, adm, resource.Name); err != nil {
 				return err
 			}
-			warnings, err := sendChange(ctx, cmd, client, losses.Change{Of: resource, Values: values, AcceptLoss: acceptLoss, DryRun: *validateOnly})
+			var to kmsg.Requestor = client
+			if c.node != 0 {
+				to = client.Broker(int(c.node))
+			}
+			warnings, err := sendChange(ctx, cmd, to, losses.Change{Of: resource, Values: values, AcceptLoss: acceptLoss, DryRun: *validateOnly})
 			if err != nil {
 				return fmt.Errorf("change the settings: %w", err)
 			}
@@ -71,7 +75,7 @@ func bindAcceptLoss(cmd *cobra.Command, accept *bool) {
 }
 
 // sendChange prints what a change may lose, and returns that.
-func sendChange(ctx context.Context, cmd *cobra.Command, client *kgo.Client, change losses.Change) (warnings []string, _ error) {
+func sendChange(ctx context.Context, cmd *cobra.Command, client kmsg.Requestor, change losses.Change) (warnings []string, _ error) {
 	verdict, err := change.Send(ctx, client)
 	if errors.As(err, new(losses.Refusal)) {
 		return nil, exitcode.With(exitcode.Refused, err)

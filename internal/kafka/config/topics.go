@@ -36,7 +36,7 @@ var topicTable = []Def{
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", valid: atLeast(0),
 		Doc: "How long a tombstone stays in a compacted topic."},
 	{Name: DeletionProtection, Type: Boolean, Default: "false", Hidden: true, Level: featurelevel.Protection,
-		Doc: "Whether requests to delete or trim the topic are refused; retention and compaction continue."},
+		Doc: "Whether requests to delete or trim the topic, or to delete its records sooner, are refused; retention and compaction continue."},
 	{Name: DeadLetterOptIn, Type: Boolean, Default: "false",
 		Doc: "Whether share groups may use the topic as a dead-letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", valid: atLeast(0), Inert: inertFiles,
