@@ -1,11 +1,11 @@
 package losses
 
 import (
-	"time"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

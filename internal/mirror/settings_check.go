@@ -45,7 +45,9 @@ func (r *round) settingsPermit(ctx context.Context) bool {
 // promotionSettingsLoss returns a promotion's part of report.Mirror.SettingsLoss. If no entry could refuse it,
 // no leader is asked, so that a failover does not wait for a node that is down.
 func (s *Service) promotionSettingsLoss(ctx context.Context, v *cluster.View, name string, p *cluster.Promotion) report.Loss {
-	if m := v.Mirrors[name]; m.ID == "" || m.Promoted || m.Sealing() || m.Decided() {
+	m := v.Mirrors[name]
+	copying := m.ID != "" && !m.Promoted && !m.Sealing()
+	if !copying || m.Decided() {
 		return nil
 	}
 	o := s.observe(ctx, v, name)

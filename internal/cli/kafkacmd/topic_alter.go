@@ -47,7 +47,8 @@ is refused without --accept-loss.` + choiceHelp,
 		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			values, err := topicChanges(set, unset)
-			if err == nil && len(values) == 0 && !cmd.Flags().Changed("partitions") && !cmd.Flags().Changed("replication-factor") {
+			resizes := cmd.Flags().Changed("partitions") || cmd.Flags().Changed("replication-factor")
+			if err == nil && len(values) == 0 && !resizes {
 				err = errors.New("nothing to alter: give --config, --delete-config, --partitions or --replication-factor")
 			}
 			if err == nil && cmd.Flags().Changed("replication-factor") && factor < 1 {
