@@ -191,7 +191,7 @@ func checkConfigCommands(t *testing.T) {
 	shows("cluster config set log.retention.ms 30d --node 1", "set")
 	shows("cluster config unset log.retention.ms --node 1 --dry-run", "would unset")
 	shows("cluster config get", "30d node 1")
-	shows("cluster config unset log.retention.ms --node 1", "unset")
+	shows("cluster config unset log.retention.ms --node 1 --accept-loss", "unset")
 	shows("cluster config get log.retention.ms", "14d cluster 1")
 	expectLine(t, exitcode.Refused, "", "cluster config set log.retention.ms=1d --node 0", "the running nodes are 1")
 	shows("cluster config set leader.replication.throttled.rate=1000 log.roll.ms=1d", "set")
