@@ -23,7 +23,7 @@
 //   - retireShards writes a tombstone for each empty shard.
 //   - evacuate moves replicas off nodes that are decommissioned, or down for longer than RebuildDelay.
 //   - splitLarge splits shards that exceed their limits. Operations and the balancer also split.
-//   - enlarge, followSize and raiseProvisional adjust replication factors.
+//   - enlarge, followSize and raiseProvisional adjust replication factors. raiseRecovered adds what a recovery could not.
 //   - followShards updates the copy of a shard's placement in its partitions' assignments.
 //   - balance evens out racks, partitions and bytes, and balanceLeaders the preferred leaders.
 //

@@ -86,7 +86,7 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 func runPlanners(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, evacuate, splitLarge, enlarge, followSize, raiseProvisional, followShards} {
+	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, evacuate, splitLarge, enlarge, followSize, raiseProvisional, raiseRecovered, followShards} {
 		planner(w)
 	}
 	before := len(w.changes)

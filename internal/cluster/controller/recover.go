@@ -81,7 +81,7 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 }
 
 // companions are up to count ready or drained nodes for new replicas beside the one at home. Replica limits
-// only rank them, because nothing adds a missing replica later.
+// only rank them, because raiseRecovered would wait for room.
 func (w *world) companions(partitions int, home int32, count int) (chosen []*node) {
 	here := make([]int, w.racks)
 	if n := w.nodes[home]; n != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
@@ -16,12 +17,42 @@ func raiseProvisional(w *world) {
 	}
 	moves := w.movesByTopic()
 	for _, name := range slices.Sorted(maps.Keys(w.index.provisional)) {
-		_, broken := w.view.Broken["topics/"+name]
-		moving := slices.ContainsFunc(moves[name], func(op cluster.Op) bool { return !op.State.Final() })
-		if !broken && !moving && !w.resizing[name] {
+		if w.mayRaise(name, moves[name]) {
 			w.raiseTopic(name, moves[name])
 		}
 	}
+}
+
+// raiseRecovered adds the replicas for which a recovery found no nodes.
+func raiseRecovered(w *world) {
+	moves := sync.OnceValue(w.movesByTopic)
+	for _, g := range w.groups {
+		if g.Recovered == nil || len(g.partitions) == 0 {
+			continue
+		}
+		name := g.partitions[0].tp.Topic
+		topic := w.view.Topics.Get(name)
+		want := int(topic.ReplicationFactor)
+		if len(g.nodes) >= want || len(w.takers) < want {
+			continue
+		}
+		differs := func(p *partition) bool { // as while an operation takes a topic out of a shard
+			return w.view.Topics.Get(p.tp.Topic).ReplicationFactor != topic.ReplicationFactor
+		}
+		if slices.ContainsFunc(g.partitions, differs) || wasShrunk(g, topic, moves()[name]) {
+			continue
+		}
+		if w.mayRaise(name, moves()[name]) {
+			w.addReplicas(g, want)
+		}
+	}
+}
+
+// mayRaise reports whether a topic's key is valid, and nobody else is changing its replicas.
+func (w *world) mayRaise(name string, moves []cluster.Op) bool {
+	_, broken := w.view.Broken["topics/"+name]
+	moving := slices.ContainsFunc(moves, func(op cluster.Op) bool { return !op.State.Final() })
+	return !broken && !moving && !w.resizing[name]
 }
 
 func (w *world) movesByTopic() map[string][]cluster.Op {
