@@ -166,6 +166,8 @@ func (w Wanted) advantage(older, newest *Manifest) string {
 		return "has higher offsets of " + someOf(shorter) + ", from before a deletion or a recovery"
 	case len(had) > 0 && newest.NoGroups && !w.NoGroups && len(older.Groups) > 0:
 		return "also has group offsets"
+	case len(had) > 0 && newest.NotAtomic() != "" && older.NotAtomic() == "":
+		return "is atomic, and the newest may have a part of a transaction"
 	}
 	return ""
 }

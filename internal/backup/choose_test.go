@@ -24,6 +24,7 @@ func TestDoubtsAboutTheNewestBackup(t *testing.T) {
 	emptiedA := func(m *Manifest) { m.Topics[0].Partitions[0].End = 0 }
 	noGroups := func(m *Manifest) { m.NoGroups = true }
 	noCoordinator := func(m *Manifest) { m.Missing = []Missing{{Topic: "__consumer_offsets"}} }
+	notAtomic := func(m *Manifest) { m.Atomicity = &Atomicity{Reason: "a failover"} }
 	secured := func(m *Manifest) { m.Security = json.RawMessage("{}") }
 	f := func(want Wanted, doubts string, newestFirst ...*Manifest) {
 		t.Helper()
@@ -58,6 +59,9 @@ func TestDoubtsAboutTheNewestBackup(t *testing.T) {
 
 	f(all, "--id 1 also has group offsets", backup("2", "a b", noGroups), full)
 	f(Wanted{NoGroups: true}, "", backup("2", "a b", noGroups), full)
+
+	f(all, "--id 1 is atomic, and the newest may have a part of a transaction", backup("2", "a b", notAtomic), full)
+	f(all, "", backup("2", "a b", notAtomic), backup("1", "a b", notAtomic))
 
 	security, fullySecured := Wanted{Security: true}, backup("1", "a b", secured)
 	f(security, "", backup("2", "a", onlyA, gapInA, secured), fullySecured)

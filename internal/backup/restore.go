@@ -242,6 +242,9 @@ func (r *restorer) groups() (all []Group) {
 	return all
 }
 
+// ErrGroupDiffers ends the error of a restore that would replace what a group has in the cluster.
+var ErrGroupDiffers = errors.New("use --overwrite-groups or --no-groups")
+
 // checkGroups refuses to take offsets away from groups that go on in the cluster.
 func (r *restorer) checkGroups(ctx context.Context, groups []Group) error {
 	if len(groups) == 0 {
@@ -268,8 +271,8 @@ func (r *restorer) checkGroups(ctx context.Context, groups []Group) error {
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			if at, ok := have[g.Group].Lookup(o.Topic, o.Partition); ok && at.Err == nil && at.At >= 0 && at.At != o.Offset {
-				return fmt.Errorf("group %s has committed offset %d of %s/%d, and %d in the backup: use --overwrite-groups or --no-groups",
-					g.Group, at.At, o.Topic, o.Partition, o.Offset)
+				return fmt.Errorf("group %s has committed offset %d of %s/%d, and %d in the backup: %w",
+					g.Group, at.At, o.Topic, o.Partition, o.Offset, ErrGroupDiffers)
 			}
 		}
 	}

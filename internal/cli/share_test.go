@@ -98,7 +98,7 @@ func checkShareBackup(t *testing.T) {
 	restore := "backup restore --quiet " + dir
 	expectLine(t, 0, "", "backup create --quiet "+dir)
 	expectLine(t, 0, "", "group reset q --to end --execute")
-	expectLine(t, exitcode.Failed, "", restore, "--overwrite-groups")
+	expectLine(t, exitcode.Refused, "", restore, "--overwrite-groups")
 	expectLine(t, 0, "", "group delete --yes q")
 	expectLine(t, 0, "", "group reset q --to 2 --topic jobs --execute")
 	expectLine(t, exitcode.Failed, "", restore, "group q is a classic group")

@@ -88,7 +88,7 @@ func (d *disaster) run() {
 		}
 	}
 	d.fails("AUTHORIZATION_FAILED", d.as("alice", "produce", "lines")...)
-	d.admin(d.as("admin", cleanUp...)...)
+	d.admin(d.as("admin", append(cleanUp, "--yes")...)...)
 }
 
 func (d *disaster) file(name string) string { return filepath.Join(d.safe, name) }

@@ -93,7 +93,10 @@ func (u *upgrade) backUpIncrementally(firstEnd int64) (want storedState) {
 func (u *upgrade) restoreBackup(want storedState) {
 	u.t.Helper()
 	u.verifyBackups("the release's backup")
-	args := append([]string{"backup", "restore", "--quiet"}, u.backupLocations()[0]...)
+	location := u.backupLocations()[0]
+	manifests, _ := filepath.Glob(filepath.Join(location[0], "backups", "*", "manifest-*"))
+	newest := filepath.Base(filepath.Dir(slices.Max(manifests))) // earlier ones have other topics
+	args := append([]string{"backup", "restore", "--quiet", "--id", newest}, location...)
 	for name := range want.shareGroups { // the restore must set it again
 		u.retryCLI(u.current, "group", "config", "unset", name, config.ShareDeliveryLimit)
 	}

@@ -97,6 +97,9 @@ docs/operations/backup.md`,
 			if err != nil && cmd.Context().Err() != nil {
 				return fmt.Errorf("interrupted; run the same command with --id %s to resume (%w)", m.ID, err)
 			}
+			if errors.Is(err, backup.ErrGroupDiffers) {
+				return exitcode.With(exitcode.Refused, err)
+			}
 			if err != nil {
 				return damaged(err)
 			}

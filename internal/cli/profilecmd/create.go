@@ -91,7 +91,7 @@ func (c *createFlags) run(cmd *cobra.Command, args []string) error {
 func (c *createFlags) save(cmd *cobra.Command, name string, imported []string) error {
 	store := profile.UserStore()
 	if _, err := store.Find(name); err == nil && !c.over {
-		return fmt.Errorf("profile %q exists; --force replaces it", name)
+		return exitcode.Refusef("profile %q exists; --force replaces it", name)
 	}
 	p, err := c.build(cmd, imported)
 	if err != nil {

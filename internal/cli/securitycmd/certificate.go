@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -89,6 +90,9 @@ func getCertificate(cmd *cobra.Command, to *cmdutil.HTTPFlags, request enroll.Ce
 		return made, err
 	}
 	made = certificate{pki.DistinguishedName(chain[0]), chain[0].NotAfter, filepath.Join(dir, "cert.pem"), filepath.Join(dir, profile.CAFile)}
+	if owner := subjectIn(made.File); owner != "" && owner != made.Subject {
+		return made, exitcode.Invalid(fmt.Errorf("%s has the key of %s: choose another directory", made.File, owner))
+	}
 	if request.Kind == enroll.KindClient {
 		err = writeClientDir(cmd, dir, issued.CA, func(p *profile.Profile) { p.Cert, p.Key = made.File, made.File })
 	} else {
@@ -98,4 +102,14 @@ func getCertificate(cmd *cobra.Command, to *cmdutil.HTTPFlags, request enroll.Ce
 		return made, err
 	}
 	return made, pki.WriteFile(made.File, []byte(issued.Chain+key))
+}
+
+// subjectIn returns the subject of a file's first certificate, and is empty if it has none.
+func subjectIn(file string) string {
+	text, _ := os.ReadFile(file) // empty after an error
+	chain, _ := pki.ParseCertificates(text)
+	if len(chain) == 0 {
+		return ""
+	}
+	return pki.DistinguishedName(chain[0])
 }
