@@ -30,7 +30,7 @@ func TestNoPortServesAStranger(t *testing.T) {
 	t.Run("shipped etcd", func(t *testing.T) {
 		s := newLANSite(t, 3)
 		dir := t.TempDir()
-		names := []string{"/etc/raftsman/etcd", dir}
+		names := []string{"/etc/etcd", dir}
 		for id := 1; id <= 3; id++ {
 			names = append(names, fmt.Sprint("DNS:vm", id), "IP:"+s.lab.ip(id), fmt.Sprint("vm", id), s.lab.ip(id))
 		}

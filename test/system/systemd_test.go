@@ -26,9 +26,9 @@ const vmPartitions = 6
 const vmSettings = `insecure: true
 data-dir: /var/lib/raftsman
 etcd-endpoints: [https://vm1:2379, https://vm2:2379, https://vm3:2379]
-etcd-cacert: /etc/raftsman/etcd/ca.pem
-etcd-cert: /etc/raftsman/etcd/cert.pem
-etcd-key: /etc/raftsman/etcd/key.pem
+etcd-cacert: /etc/etcd/ca.pem
+etcd-cert: /etc/etcd/cert.pem
+etcd-key: /etc/etcd/key.pem
 kafka-addr: 0.0.0.0:9092
 kafka-advertise: auto
 peer-addr: 0.0.0.0:7070
