@@ -107,6 +107,26 @@ func TestShorterRetentionOfOffsets(t *testing.T) {
 	expectLine(t, exitcode.Refused, "", "cluster config set offsets.retention.minutes=1", "groups may lose offsets")
 }
 
+func TestLossInTieredStorage(t *testing.T) {
+	clitest.ClearEnv(t)
+	store := t.TempDir()
+	c := testcluster.Start(t, 1, func(cfg *node.Config) {
+		cfg.DrainTimeout = -1
+		cfg.TieredStorage = store
+	})
+	t.Setenv("RAFTSMAN_HTTP", c.Member(1).Node.HTTPAddr())
+	const tiered = " -p 1 -c remote.storage.enable=true -c retention.ms=-1 -c local.retention.ms=1s -c segment.ms=1s"
+	expectLine(t, 0, "", "topic create events idle"+tiered)
+	expectLine(t, 0, "a\nb\nc\n", "produce events")
+	awaitLine(t, "topic describe events -o json", `"local_start": 3`)
+	const untier = " remote.storage.enable=false remote.log.delete.on.disable=true"
+	expectLine(t, exitcode.Refused, "", "topic config set events"+untier, "up to 3 of")
+	expectLine(t, exitcode.Refused, "", "topic config set events retention.ms=2s", "up to 3 of")
+	expectLine(t, exitcode.Refused, "", "topic config set events retention.bytes=1", "up to 3 of")
+	expectLine(t, 0, "", "topic config set events retention.ms=1d retention.bytes=1MiB")
+	expectLine(t, 0, "", "topic config set idle"+untier)
+}
+
 func TestUncountedPartitionIsALoss(t *testing.T) {
 	c := startQuick(t, 3)
 	expectLine(t, 0, "", "topic create spread -p 3 -r 1")
@@ -196,6 +216,7 @@ func TestNodeRefusesAPromotionThatDeletes(t *testing.T) {
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=true")
 	expectPost(t, west, promote, `{"accept_loss":true}`, http.StatusConflict, "a protected topic must keep its records")
 	expectPost(t, west, promote, `{"accept_loss":true,"topics":["journal"]}`, http.StatusOK, "promoting")
+	expectLine(t, exitcode.Refused, "", "mirror set east --config retention.ms=90", "topic journal may lose records")
 	awaitLine(t, "mirror promote east --topics journal", "1 topic promoted")
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=false")
 	expectLine(t, 0, "", "mirror promote east --force --yes --accept-loss", "2 topics promoted")

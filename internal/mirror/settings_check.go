@@ -90,7 +90,8 @@ func (s *Service) countDeleted(ctx context.Context, v *cluster.View, found []set
 	}
 }
 
-// checkOverrides checks what a changed definition does at once. Retention waits for the promotion.
+// checkOverrides checks what a changed definition does at once. Retention waits for the promotion, so it counts only
+// once that has passed its own check.
 func (s *Service) checkOverrides(ctx context.Context, name string, change func(*cluster.Mirror), acceptLoss bool) error {
 	v := s.opts.Store.View()
 	next := v.Mirrors[name]
@@ -108,7 +109,10 @@ func (s *Service) checkOverrides(ctx context.Context, name string, change func(*
 		before.Topics[t.Name] = here.Config
 		after.Topics[t.Name], _ = p.settings(here, t)
 	}
-	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool { return !compacts(l) && !l.Cut.Evicted })
+	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool {
+		atOnce := compacts(l) || l.Cut.Evicted
+		return !atOnce && !next.Promote.Selects(l.Name)
+	})
 	s.opts.Broker.CountLosses(ctx, found)
 	var lost report.Loss
 	for _, l := range found {
