@@ -66,7 +66,8 @@ func TestBackupAndDebugShowTransactions(t *testing.T) {
 	want("backup create "+dir+at, exitcode.Failed, "complete", "is not atomic", "some reason")
 	want("backup list "+dir, 0, "is not atomic")
 	want("backup verify "+dir, 0, "is not atomic")
-	want("backup restore "+dir+at+" --rename orders=again --http "+c.Member(1).Node.HTTPAddr(), 0, "restored in part: some reason")
+	want("backup restore "+dir+at, exitcode.Refused, "is atomic, and the newest may have a part of a transaction")
+	want("backup restore "+dir+at+" --id "+m.ID+" --rename orders=again --http "+c.Member(1).Node.HTTPAddr(), 0, "restored in part: some reason")
 
 	if out, _, _ := typed(ctx, "debug wal --topic orders "+data); !strings.Contains(out, "crc ok  transactions") {
 		t.Errorf("the write-ahead log shows no transactions:\n%s", out)

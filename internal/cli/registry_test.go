@@ -127,7 +127,7 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	}
 	// It does not wait for ids that no registration gets, which would use up the reader's budget for misses.
 	expectLine(t, 0, "", "topic create mixed --partitions 1")
-	expectLine(t, 0, "\x00\x00\x00\x00\x05\x02\n\x00\x00\x00\x00\x06\x02\n\x00\x00\x00\x00\x07\x02\n", "produce mixed")
+	expectLine(t, 0, "\x00\x00\x00\x00\x05\x02\n\x00\x00\x00\x00\x06\x02\n\x00\x00\x00\x00\x07\x02\n", "produce mixed --raw")
 	expectLine(t, 0, `{"id":9}`, "produce mixed --value-schema orders-value")
 	testwait.True(t, "the copy of a topic", func() bool {
 		out, _, _ := typed(t.Context(), "consume mixed --format json"+standby)
