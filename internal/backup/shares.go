@@ -184,7 +184,9 @@ func (c *creator) earlierStart(m *Manifest, group, topic string, index int32) in
 // belong to other records, so they are not finished.
 func (o Offset) within(p Partition) Offset {
 	g := share.Finished(o.Metadata).Intersect(share.Below(p.End)).From(o.Offset, p.Start)
-	if o.Offset, o.Metadata = g.Start, ""; len(g.Ranges)+len(g.Redrives.Marks)+g.Dropped.Len() > 0 {
+	o.Offset = g.Start
+	o.Metadata = ""
+	if len(g.Ranges)+len(g.Redrives.Marks)+g.Dropped.Len() > 0 {
 		o.Metadata = string(g.Finished())
 	}
 	return o

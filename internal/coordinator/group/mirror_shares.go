@@ -68,7 +68,9 @@ func (l *ledger) workedHere(req MirrorCommit, queried []SharePartition) map[[16]
 	worked := map[[16]byte]bool{}
 	for _, p := range queried[:len(req.Finished)] {
 		here, lowered := p.Result.Finished, req.replaces() && p.Start >= 0 && p.Start < p.Result.Start
-		if ahead := !lowered && here.Exceeds(p.Finished); l.own(p.TopicID) && (ahead || p.Result.Archiving || p.Result.Code != 0) {
+		ahead := !lowered && here.Exceeds(p.Finished)
+		unknown := p.Result.Archiving || p.Result.Code != 0
+		if l.own(p.TopicID) && (ahead || unknown) {
 			worked[p.TopicID] = true
 		}
 	}

@@ -154,7 +154,10 @@ func (t *letterTopic) add(r *kgo.Record) {
 
 // queueOf returns a partition's queue, which it adds if necessary, or nil if the partition was not chosen.
 func (t *letterTopic) queueOf(p partition) *queue {
-	if only, named := t.chosen[p.topic]; len(t.chosen) > 0 && !named || len(only) > 0 && !slices.Contains(only, p.index) {
+	only, named := t.chosen[p.topic]
+	otherTopic := len(t.chosen) > 0 && !named
+	otherPartition := len(only) > 0 && !slices.Contains(only, p.index)
+	if otherTopic || otherPartition {
 		return nil
 	}
 	if t.queues[p] == nil {

@@ -138,7 +138,8 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 		if p := q.summary(); p != (Partition{Topic: q.topic, Partition: q.index}) {
 			result.Partitions = append(result.Partitions, p)
 		}
-		if err == nil && q.err != nil && (r.Execute || !needsConsent(q.err)) {
+		fails := r.Execute || !needsConsent(q.err)
+		if err == nil && q.err != nil && fails {
 			err = fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
 		}
 	}

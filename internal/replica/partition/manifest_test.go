@@ -34,9 +34,10 @@ func TestManifestVersions(t *testing.T) {
 	f(`"mirror":{}`, 8)
 	f(`"shares":{"groups":[{"name":"a","start":-1},{"name":"b"}]}`, 9)
 	f(`"mirror":{"generation":1},"shares":{"groups":[{"name":"a"}]}`, 10)
+	f(`"shares":{"groups":[{"name":"a","start":1,"dropped":{"jobs":"AQABAA=="}}]}`, 11)
 
 	f(`"version":0`, invalid)
-	f(`"version":11`, invalid)
+	f(`"version":12`, invalid)
 	f(`"segment_bytes":0`, invalid)
 	f(`"log":{"start":-1}`, invalid)
 	f(`"log":{"start":1},"tiers":{}`, invalid)

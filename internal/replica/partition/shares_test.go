@@ -125,3 +125,42 @@ func TestRemovedJobsAreCounted(t *testing.T) {
 	r.want(nil, MirrorStep{Promote: true})
 	r.prints(share.Loss{Records: 2, Time: 20})(trim(8, 20))
 }
+
+func TestDroppedJobsNeedTheLevelAndRoom(t *testing.T) {
+	var offsets []int64
+	for i := range int64(100) {
+		offsets = append(offsets, 2*i)
+	}
+	dropped := share.Dropped{Jobs: share.RangesOf(offsets)}
+	// queued returns the change as a leader proposes it, whose shard has so many further bytes of state.
+	queued := func(level int, used int64, c share.Change) share.Change {
+		t.Helper()
+		r := newTransactor(t)
+		r.p.cfg.Level = func() int { return level }
+		create := share.Change{Op: share.Reset, Group: "g", Epoch: share.Epoch{Term: 1}, Start: 200, Copy: true, Dropped: dropped}
+		r.apply(command{kind: kindShares, payload: create.Append(nil)}, nil)
+		r.p.group.shareBytes.Add(used)
+		r.p.group.queue.accept(true)
+		defer r.p.group.queue.accept(false)
+		c.Group = "g"
+		r.p.Shares().Commit(0, c, func(error) {})
+		c, _, err := share.DecodeChange(takeBatches(r.p.group.queue)[0].command)
+		r.is(err, nil)
+		return c
+	}
+	drop := share.Change{Op: share.Update, Drop: true}
+	copied := share.Change{Op: share.Reset, Start: 200, Copy: true, Dropped: dropped}
+	f := func(level int, used int64, keep, ranges int) {
+		t.Helper()
+		if got := queued(level, used, drop).Keep; got != keep {
+			t.Errorf("a drop keeps %d ranges, want %d", got, keep)
+		}
+		if got := queued(level, used, copied).Dropped.Len(); got != ranges {
+			t.Errorf("a copy has %d ranges, want %d", got, ranges)
+		}
+	}
+	f(featurelevel.DroppedJobs-1, 0, 0, 0)
+	f(featurelevel.DroppedJobs, 0, share.MaxDropped, 100)
+	f(featurelevel.DroppedJobs, noDroppedGrowth, 100, 100)
+	f(featurelevel.DroppedJobs, noNewShareGroups, 50, share.MinDropped)
+}

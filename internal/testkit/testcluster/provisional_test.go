@@ -54,7 +54,7 @@ func TestUnchosenFactorRises(t *testing.T) {
 
 	_, err := source.admin.CreateTopic(t.Context(), 1, 1, nil, "mirrored")
 	mustSucceed(t, err)
-	s.copyFrom(source, "")
+	s.copyFrom(source, `,"topics":["mirrored"]`)
 	mustSucceed(t, s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "automatic", Value: []byte("0")}).FirstErr())
 	run("topic create created set applied put --partitions 2")
 	run("topic create chosen --replication-factor 1")

@@ -119,3 +119,24 @@ func TestDroppedJobsReachMirror(t *testing.T) {
 	})
 	copied.delivers(nil, 2)
 }
+
+func TestDroppedJobsSurviveSplitsAndMerges(t *testing.T) {
+	t.Parallel()
+	s := startLetterCluster(t)
+	q := s.filledLetterQueue("jobs", 6, 2, false).withoutLetters()
+	q.fail(kgo.AckReject)
+	first := s.assignment("jobs", 0)
+	transfer := func(id string, node int32) {
+		s.mustOperate(id, fmt.Sprintf(`{"kind":"transfer","topic":"jobs","partition":0,"node":%d}`, node))
+	}
+	transfer("split", first.Replicas[1].Node)
+	split := s.assignment("jobs", 0)
+	q.awaitRedrivable(12)
+	transfer("back", first.Replicas[0].Node)
+	s.mustOperate("merge", fmt.Sprintf(`{"kind":"merge","shards":[%d,%d]}`, first.Shard, split.Shard))
+	if merged := s.assignment("jobs", 0); split.Shard == first.Shard || merged.Shard == split.Shard {
+		t.Fatalf("the partition was in the shards %d, %d and %d", first.Shard, split.Shard, merged.Shard)
+	}
+	q.redrives("--execute --topic jobs:0", 0, "jobs 0 2 2 0")
+	q.awaitRedrivable(10)
+}
