@@ -46,6 +46,10 @@ type Tally struct {
 
 // Add takes a response's error code and tags.
 func (t *Tally) Add(code int16, response *kmsg.Tags) {
+	if code == kerr.CoordinatorNotAvailable.Code { // as from a gateway
+		t.Fail(fmt.Errorf("the list would be incomplete; see raftsman cluster health: %w", kerr.CoordinatorNotAvailable))
+		return
+	}
 	if code != 0 {
 		t.Fail(kerr.ErrorForCode(code))
 		return

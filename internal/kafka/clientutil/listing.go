@@ -15,8 +15,13 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// listingPatience is how long an incomplete listing is repeated, so that an election does not fail it.
-const listingPatience = 3 * time.Second
+const (
+	// listingPatience is how long an incomplete listing is repeated, so that an election does not fail it.
+	listingPatience = 3 * time.Second
+	// The time for an attempt doubles from the first limit to the last.
+	firstListingLimit = 4 * time.Second
+	lastListingLimit  = 32 * time.Second
+)
 
 // ListGroups lists the groups in some states, or all. Unlike kadm's, it fails if a part is missing, and then
 // returns the other parts too.
@@ -63,32 +68,38 @@ func listTransactionalIDs(ctx context.Context, client *kgo.Client, producers []i
 // listWhole sends a request to all nodes until their responses are whole, and returns those of the last attempt.
 func listWhole(ctx context.Context, client *kgo.Client, req kmsg.Request, add func(kmsg.Response, *Tally)) ([]kgo.ResponseShard, error) {
 	began := time.Now()
+	limit := firstListingLimit
 	for {
-		var tally Tally
-		var responded []kgo.ResponseShard
-		for _, shard := range client.RequestSharded(ctx, req) {
-			switch {
-			case shard.Err == nil:
-				add(shard.Resp, &tally)
-				responded = append(responded, shard)
-			case shard.Meta.NodeID < 0: // the nodes are not known
-				tally.Fail(shard.Err)
-			default:
-				tally.Fail(fmt.Errorf("node %d: %w", shard.Meta.NodeID, shard.Err))
+		responded, err := listOnce(ctx, client, req, add, limit)
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil { // a node hangs, or has much to list
+			limit *= 2
+			if limit <= lastListingLimit {
+				continue
 			}
 		}
-		err := tally.Err()
 		_, incomplete := errors.AsType[*IncompleteError](err) // the client has repeated other failures itself
-		if !incomplete || !timeForAnother(ctx, began) || pace.Sleep(ctx, retryPause) != nil {
+		if !incomplete || time.Since(began) > listingPatience || pace.Sleep(ctx, retryPause) != nil {
 			return responded, err
 		}
 	}
 }
 
-// timeForAnother stops early enough that the caller gets the listing's error, and not that of its deadline.
-func timeForAnother(ctx context.Context, began time.Time) bool {
-	if deadline, bounded := ctx.Deadline(); bounded && time.Until(deadline) < time.Second {
-		return false
+// listOnce waits for each node at most for limit, so that one that hangs does not fail a list that the others cover.
+func listOnce(ctx context.Context, client *kgo.Client, req kmsg.Request, add func(kmsg.Response, *Tally), limit time.Duration) ([]kgo.ResponseShard, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var tally Tally
+	var responded []kgo.ResponseShard
+	for _, shard := range client.RequestSharded(ctx, req) {
+		switch {
+		case shard.Err == nil:
+			add(shard.Resp, &tally)
+			responded = append(responded, shard)
+		case shard.Meta.NodeID < 0: // the nodes are not known
+			tally.Fail(shard.Err)
+		default:
+			tally.Fail(fmt.Errorf("node %d: %w", shard.Meta.NodeID, shard.Err))
+		}
 	}
-	return time.Since(began) < listingPatience
+	return responded, tally.Err()
 }
