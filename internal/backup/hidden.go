@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // checkHidden finds out whether ACLs may hide topics or groups, which listings leave out without
@@ -23,6 +25,8 @@ func (c *creator) checkHidden(ctx context.Context) error {
 		return fmt.Errorf("list topics: %w", err)
 	}
 	switch {
+	case hidden == "" && len(c.opts.Topics) == 0:
+		return c.checkDenied(ctx)
 	case hidden == "":
 	case len(c.opts.Topics) == 0:
 		return fmt.Errorf("ACLs hide some %s from this user, so the backup could be incomplete: allow describe on all of them ('*'), or name the topics to back up", hidden)
@@ -30,6 +34,19 @@ func (c *creator) checkHidden(ctx context.Context) error {
 		c.opts.Note("the backup has only the topics and groups that this user may describe")
 	}
 	return nil
+}
+
+// checkDenied refuses a backup of everything by a user whom a deny ACL keeps from a topic.
+func (c *creator) checkDenied(ctx context.Context) error {
+	var hides bool
+	err := retry(ctx, func() (err error) {
+		hides, err = clientutil.HidesTopics(ctx, c.src.client)
+		return err
+	})
+	if err != nil || !hides {
+		return err
+	}
+	return errors.New("a deny ACL hides a topic from this user, so the backup would lack it: see raftsman acl list, or name the topics to back up, such as '*' for all that the user sees")
 }
 
 // describeProbe asks for a topic and a group of one name. It fails if that is denied, or gets no response.

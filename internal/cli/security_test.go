@@ -123,6 +123,12 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "backup create {out}/backup orders"+asSaver, "only the topics and groups that this user may describe")
 	expect(0, "", "acl create --allow User:saver --group * --operation describe", "allow")
 	expect(0, "", "backup create {out}/backup"+asSaver, "complete 1 1 1")
+	expect(0, "", "topic create secrets", "created")
+	expect(0, "", "acl create --deny User:saver --topic secrets --operation all", "deny")
+	expect(exitcode.Failed, "", "backup create {out}/backup"+asSaver, "a deny ACL hides a topic")
+	expect(0, "", "backup create {out}/backup *"+asSaver, "complete 1 1 1")
+	expect(0, "", "acl delete --yes --topic secrets", "deny")
+	expect(0, "", "topic delete --yes secrets", "deleted")
 
 	expect(exitcode.Refused, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
 	expect(exitcode.Refused, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Metadata (key 3), versions 0-13
@@ -67,6 +68,8 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 		for _, t := range s.backend.Topics() {
 			if x.seesTopic(t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(t, live))
+			} else if !t.Internal {
+				clientutil.TellHidden(req, resp)
 			}
 		}
 		return resp
