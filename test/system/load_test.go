@@ -170,10 +170,10 @@ func (l *load) longestGap(from time.Time) time.Duration {
 
 // verify reads the partition from the start: every acknowledged number is there
 // exactly once and the numbers rise.
-func (l *load) verify(t *testing.T, brokers []string) {
+func (l *load) verify(t *testing.T, brokers []string, opts ...kgo.Opt) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {l.partition: kgo.NewOffset().AtStart()}}))
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(brokers...),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {l.partition: kgo.NewOffset().AtStart()}}))...)
 	if err != nil {
 		t.Fatal(err)
 	}
