@@ -7,8 +7,8 @@
 // offsets locked until the ranges are committed.
 //
 // A shard's delivery state is bounded. From 6 MiB, the lists of dropped jobs stop growing. From 8 MiB, a redrive
-// waits. From 12 MiB, new groups are refused, and each drop halves its list. From 16 MiB,
-// groups get one record at a time. From 24 MiB, acknowledgements that fragment it are refused.
+// waits. From 12 MiB, new groups are refused, and each drop halves its list. From 16 MiB, groups get one record at a
+// time. From 24 MiB, acknowledgements that fragment it are refused.
 //
 // # Non-obvious
 //
