@@ -16,7 +16,8 @@ import (
 
 func TestMirroredTransaction(t *testing.T) {
 	ctx, source, standby := t.Context(), testcluster.Start(t, 1, nil), testcluster.Start(t, 1, nil)
-	producer, adm := source.Client(kgo.TransactionalID("p"), kgo.TransactionTimeout(10*time.Minute)), kadm.NewClient(standby.Client())
+	producer := source.Client(kgo.TransactionalID("p"), kgo.TransactionTimeout(10*time.Minute))
+	client := standby.Client()
 	_, err := kadm.NewClient(producer).CreateTopic(ctx, 1, 1, nil, "a")
 	_, err2 := standby.Etcd.Client(t).Put(ctx, "/raftsman/test/mirrors/m", fmt.Sprintf(`{"from":[%q]}`, source.Brokers()[0]))
 	if err := errors.Join(err, err2, producer.BeginTransaction(), producer.ProduceSync(ctx, &kgo.Record{Topic: "a"}).FirstErr()); err != nil {
@@ -24,14 +25,14 @@ func TestMirroredTransaction(t *testing.T) {
 	}
 	var open []openTransaction
 	testwait.True(t, "the copied transaction", func() bool {
-		open, _ = openIn(kadm.WithAuthorizedOps(ctx), adm, "a")
+		open, _ = openIn(kadm.WithAuthorizedOps(ctx), client, "a")
 		return len(open) == 1
 	})
 	var table strings.Builder
 	if openTable(&table, open); !strings.Contains(table.String(), "(mirrored)") {
 		t.Errorf("listed %s", &table)
 	}
-	if _, err := abortOrphan(ctx, adm, "a", open[0].Producer); err == nil || !strings.Contains(err.Error(), "abort it at the source") {
+	if _, err := abortOrphan(ctx, client, "a", open[0].Producer); err == nil || !strings.Contains(err.Error(), "abort it at the source") {
 		t.Errorf("abort: %v", err)
 	}
 }
