@@ -149,7 +149,11 @@ func (u *upgrade) createStored(program, topic string, partitions int, configs ..
 
 func (u *upgrade) alterTopic(topic, name, value string) {
 	u.t.Helper()
-	u.retryCLI(u.commands, "topic", "alter", topic, "--config", name+"="+value)
+	args := []string{"topic", "alter", topic, "--config", name + "=" + value}
+	if u.commands == u.current {
+		args = append(args, "--accept-loss")
+	}
+	u.retryCLI(u.commands, args...)
 	u.want.topics[topic].configs[name] = value
 }
 

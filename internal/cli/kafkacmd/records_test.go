@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -29,11 +30,8 @@ func TestParseTopicConfig(t *testing.T) {
 
 func TestTopicChanges(t *testing.T) {
 	got, err := topicChanges([]string{"b=2", "a=1"}, []string{"retention.ms"})
-	text := ""
-	for _, c := range got {
-		text += c.Name + " "
-	}
-	if err != nil || text != "a b retention.ms " || *got[0].Value != "1" || got[2].Value != nil || got[0].Op == got[2].Op {
+	want := map[string]*string{"a": new("1"), "b": new("2"), "retention.ms": nil}
+	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for _, bad := range [][2]string{{"a=1", "a"}, {"a=1", ""}, {"a=1", "b=2"}, {"a", "b"}, {"a=1", "retention.mss"}} {
