@@ -45,6 +45,8 @@ services:
       # existing for a member that replaces a dead one; a member with data ignores it
       - --initial-cluster-state=${ETCD_CLUSTER_STATE:-new}
       - --auto-compaction-retention=1h
+      # A web page on this host could write through etcd's JSON API.
+      - --enable-grpc-gateway=false
     environment:
       ETCD_NAME: etcd-1
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd-1:2380

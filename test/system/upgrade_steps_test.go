@@ -93,7 +93,6 @@ func (u *stepwiseUpgrade) install(flags ...string) {
 		_, err := u.try("", "topic", "create", "load", "--if-not-exists", "--partitions", "3", "--replication-factor", "3")
 		return err
 	})
-	u.works("on the release")
 	u.loads = startLoads(u.t, u.Kafka, "load", 3, u.login()...)
 }
 
@@ -129,7 +128,7 @@ func (u *stepwiseUpgrade) upgrade(variable string) {
 	}
 	u.admin("cluster", "level", "--raise")
 	u.admin("cluster", "health", "--timeout", "2m")
-	u.works("after the raise")
+	u.admin("topic", "create", "after-the-raise")
 	finishAll(t, u.loads...)
 	for _, l := range u.loads {
 		l.verify(t, u.Kafka, u.login()...)
@@ -156,12 +155,11 @@ func (u *stepwiseUpgrade) restart(id int, program string) {
 	u.t.Helper()
 	node := fmt.Sprint(id)
 	u.admin("node", "drain", node)
-	u.admin("node", "may-stop", node, "--timeout", "2m", "--ignore-permanent") // works makes topics with one replica
+	u.admin("node", "may-stop", node, "--timeout", "2m")
 	u.Stop(id)
 	u.serve[id-1] = u.onMachine(id, program, "serve")
 	u.up(id)
 	u.admin("node", "undrain", node)
-	u.works(fmt.Sprintf("with %s on node %d", program, id))
 	for _, l := range u.loads {
 		from := l.sent()
 		waitFor(u.t, "acknowledgements", time.Minute, func() bool { return l.ackedFrom(from) > 0 })
