@@ -59,7 +59,7 @@ func TestShareGroups(t *testing.T) {
 	}
 	expectWords(t, "group describe q", "jobs:0 TOPIC PARTITION START END LAG MEMBERS jobs 0 2 5 2 1")
 	expectWords(t, "group describe q", "in flight 2 waiting to retry 0 oldest record")
-	expectWords(t, "group describe q -o json", `"dropped": 0, "removed": 0, "unknown_partitions": 0`)
+	expectWords(t, "group describe q -o json", `"dropped": 0, "removed": 0, "redrivable": 0, "unknown_partitions": 0`)
 	expectWords(t, "group list", "Stable share share 1")
 	responds("/api/dashboard/groups", "", `"group_type":"share","coordinator":1,"members":1,"partitions":1,"lag":2`)
 	responds("/api/dashboard/group?name=q", "", `"committed":2,"end":5,"lag":2,"members":1`)

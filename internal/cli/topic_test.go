@@ -117,13 +117,13 @@ func TestTopicAnswersLost(t *testing.T) {
 		{"create orders --partitions 2", passes, 3, `topic "orders" already exists`},
 		{"create orders --partitions 3", resets, 3, `topic "orders" already exists`},
 		{"create orders --if-not-exists", resets, 0, "orders already exists"},
-		{"delete orders", resets, 1, "this command may have deleted it"},
-		{"delete orders", passes, 3, `topic "orders" does not exist; raftsman topic list`},
-		{"delete orders --if-exists", resets, 0, "orders does not exist"},
+		{"delete --yes orders", resets, 1, "this command may have deleted it"},
+		{"delete --yes orders", passes, 3, `topic "orders" does not exist; raftsman topic list`},
+		{"delete --yes orders --if-exists", resets, 0, "orders does not exist"},
 		{"create orders", closes, 1, "the request may have succeeded"},
-		{"delete orders", closes, 1, "this command may have deleted it"},
+		{"delete --yes orders", closes, 1, "this command may have deleted it"},
 		{"create orders", passes, 0, "created orders"},
-		{"delete orders", passes, 0, "deleted orders"},
+		{"delete --yes orders", passes, 0, "deleted orders"},
 	} {
 		f.lose.Store(tc.lose)
 		out, errs, code := typed(t.Context(), "topic "+tc.line+" --brokers "+f.ln.Addr().String())

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,5 +25,6 @@ func TestTopicThatCannotBePlaced(t *testing.T) {
 	})
 	expectLine(t, 0, "", "topic create orders")
 	expectLine(t, exitcode.Failed, "", "backup create "+backup, "big/0")
-	expectLine(t, 0, "", "backup restore --rename big=copy "+backup)
+	_, refusal, _ := typed(t.Context(), "backup restore --rename big=copy "+backup)
+	expectLine(t, 0, "", "backup restore --rename big=copy "+backup+" "+regexp.MustCompile(`--id \S+`).FindString(refusal))
 }

@@ -25,7 +25,8 @@ func (n *Node) checkTokenLevel(stop context.Context) error {
 	defer cancel()
 	// The view may be from before this node created the cluster, and its level with it.
 	v, err := n.store.WaitFor(wait, func(v *cluster.View) bool {
-		return v.Source == cluster.SourceEtcd && v.Meta.ClusterID != "" || v.Level.Level >= featurelevel.TokenGroups
+		hasCluster := v.Source == cluster.SourceEtcd && v.Meta != nil
+		return hasCluster || v.Level.Level >= featurelevel.TokenGroups
 	})
 	switch {
 	case err != nil:
