@@ -78,6 +78,7 @@ var (
 	StateFile    = job(Kind{What: "state that a restart needs cannot be saved", Remedy: checkDisk})
 	EtcdAlarm    = job(Kind{What: "etcd refuses changes because of an alarm", Remedy: "for NOSPACE, compact and defragment etcd or raise its quota; for CORRUPT, replace that member; then run: etcdctl alarm disarm", Grace: time.Second, Scoped: true})
 	EtcdMembers  = job(Kind{What: "the members of the embedded etcd cannot be maintained", Remedy: checkRest, Grace: time.Minute, Scoped: true})
+	EtcdOpen     = job(Kind{What: "etcd serves anybody, who can thereby grant any right", Remedy: "protect etcd, or accept that with --insecure-etcd; until then the node refuses to start while etcd is up", Grace: time.Second, Scoped: true})
 	EtcdCert     = job(Kind{What: "the client certificate for etcd has expired, so the next connection will fail", Remedy: "replace the files of --etcd-cert and --etcd-key; the node needs no restart", Scoped: true})
 	FeatureLevel = job(Kind{What: "the cluster's feature level is too high for the binary", Remedy: "upgrade the node before you restart it", Scoped: true})
 	Certificate  = job(Kind{What: "the node's certificate cannot be kept current", Remedy: "check that etcd and a node with the CA's key are up: raftsman security status", Grace: slow, Scoped: true})

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -53,7 +54,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := caTemplate(pkix.Name{Organization: []string{"raftsman"}, CommonName: fmt.Sprintf("%.40s CA %.8s", cluster, rand.Text())}, now)
+	template := caTemplate(pkix.Name{Organization: []string{caOrganization}, CommonName: fmt.Sprintf("%.40s CA %.8s", cluster, rand.Text())}, now)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -61,6 +62,13 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	a := &Authority{Cluster: cluster, Generation: 1, Cert: encodePEM("CERTIFICATE", der), Key: text, TokenKey: make([]byte, 32)}
 	rand.Read(a.TokenKey)
 	return a, nil
+}
+
+const caOrganization = "raftsman"
+
+// NamesBuiltInIssuer reports whether a certificate's issuer has the name of a built-in CA. It verifies nothing.
+func NamesBuiltInIssuer(cert *x509.Certificate) bool {
+	return slices.Equal(cert.Issuer.Organization, []string{caOrganization})
 }
 
 func caTemplate(subject pkix.Name, now time.Time) *x509.Certificate {

@@ -34,6 +34,28 @@ func (c *Config) validateExposure(p *problems) {
 	}
 }
 
+// validateAnonymous refuses a listener without logins at which the ACLs would not keep strangers out.
+func (c *Config) validateAnonymous(p *problems) {
+	var flag string
+	switch {
+	case c.Insecure || !c.Security.Enabled:
+		return
+	case c.Security.ACLAllowUnnamed:
+		flag = "--acl-allow-unnamed"
+	case c.Security.ACLReportOnly:
+		flag = "--acl-report-only"
+	default:
+		return
+	}
+	for _, l := range c.Listeners {
+		host, _, _ := net.SplitHostPort(l.Addr) // a malformed address is reported elsewhere
+		if l.Security == ListenerPlaintext && !dial.IsLoopback(context.Background(), host) {
+			p.add(l.flag(), l.Addr, "with security=plaintext and %s, anybody on the network could read and delete topics; "+
+				"either remove one of them, or accept that with --insecure", flag)
+		}
+	}
+}
+
 // checkPlacement refuses a way into the cluster that would move the listeners, the embedded etcd or discovery
 // beyond loopback. It anticipates the address that join.Open chooses, and changes nothing. record may be nil.
 func (e *entry) checkPlacement(ctx context.Context, record *etcdmember.Record) error {

@@ -93,3 +93,18 @@ func TestDataDirectoryPutsTheNodeOnItsNetwork(t *testing.T) {
 	noError(t, os.WriteFile(filepath.Join(cfg.DataDir, "membership.json"), []byte(record), 0o600))
 	wantRefusal(t, node.Check(t.Context(), cfg, node.Join{}), "--data-dir", "--insecure")
 }
+
+func TestPlaintextListenerWithLaxACLsNeedsInsecure(t *testing.T) {
+	t.Parallel()
+	for flag, lax := range map[string]node.Security{"--acl-allow-unnamed": {ACLAllowUnnamed: true}, "--acl-report-only": {ACLReportOnly: true}} {
+		lax.Enabled = true
+		cfg := node.Config{DataDir: t.TempDir(), Security: lax}
+		cfg.Listeners = []node.KafkaListener{{Name: "legacy", Addr: "192.0.2.1:9094", Security: node.ListenerPlaintext}}
+		wantRefusal(t, cfg.Validate(), flag, "--insecure")
+		cfg.Insecure = true
+		noError(t, cfg.Validate())
+		cfg.Insecure = false
+		cfg.Listeners[0].Security = node.ListenerSASLPlaintext
+		noError(t, cfg.Validate())
+	}
+}

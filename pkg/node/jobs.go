@@ -27,7 +27,9 @@ func (n *Node) watchModes(ctx context.Context) {
 		off = append(off, errors.New("--wal-max-age has no effect with --raft-store boltdb"))
 	}
 	jobs.Safeguard.Note(c.board, nil, errors.Join(off...))
+	var etcdAccess etcdAccessWatch
 	for pace.Sleep(ctx, modeInterval) == nil {
+		jobs.EtcdOpen.Note(c.board, nil, etcdAccess.check(ctx, n))
 		jobs.Loops.Report(c.board, nil, jobs.Failure{Err: n.Alive(), While: func() bool { return n.Alive() != nil }})
 		jobs.FeatureLevel.Note(c.board, nil, fits(n.store.View()))
 		jobs.EtcdAlarm.Note(c.board, nil, n.etcdAlarms(ctx))

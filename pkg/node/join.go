@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/join"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -191,32 +189,6 @@ func (e *entry) secure(ctx context.Context, host, via string) (_ *etcdmember.TLS
 		e.cfg.credentials, err = enroll.Open(ctx, opts)
 	}
 	return e.cfg.etcdTLS(), err
-}
-
-// refuseSecondCluster implements join.Options.MayCreate. A node that has lost its disk may know nobody
-// to ask, but the other nodes of its cluster keep dialling it.
-func (e *entry) refuseSecondCluster(ctx context.Context, host string) error {
-	c := e.cfg
-	addr := c.PeerAddr
-	if slices.Contains(e.unplaced, &c.PeerAddr) {
-		_, port, _ := net.SplitHostPort(addr) // a default
-		addr = net.JoinHostPort(host, port)
-	}
-	ln, err := c.Listen("tcp", addr)
-	if err != nil {
-		return fmt.Errorf("can't listen on %s (--peer-addr): %w", addr, err)
-	}
-	caller := raftnet.AwaitCaller(ctx, ln)
-	if caller == nil {
-		return ctx.Err()
-	}
-	from, _, _ := net.SplitHostPort(caller.String())
-	remedy := "instead of --bootstrap give --join and --join-token (raftsman security join-token)"
-	if e.Seeds != "" {
-		remedy = "name its surviving nodes in --seeds"
-	}
-	return fmt.Errorf("a node at %s expects a node of its cluster at %s, so this empty node creates no second cluster: %s; "+
-		"for a new cluster, first stop the old nodes, or use another --peer-addr", from, addr, remedy)
 }
 
 // emptyAddresses returns the listeners' addresses that are left to their defaults.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
@@ -36,16 +37,44 @@ func (c *Config) refuseAnonymousEtcdAtFirst(ctx context.Context) error {
 	return c.refuseAnonymousEtcd(ctx)
 }
 
-// refuseOpenEtcd tries the endpoints without credentials. An etcd that is down passes.
 func (c *Config) refuseOpenEtcd(ctx context.Context, endpoints []string, timeout time.Duration) error {
+	return refuseEtcd(c.findOpenEtcd(ctx, endpoints, timeout), "this etcd serves anybody, without a login or a certificate")
+}
+
+// findOpenEtcd tries the endpoints without credentials, and returns one that must not serve that, or "". An etcd that is down passes.
+func (c *Config) findOpenEtcd(ctx context.Context, endpoints []string, timeout time.Duration) string {
 	if !c.needsClosedEtcd() {
-		return nil
+		return ""
 	}
 	ctx, cancel := dial.WithTimeout(ctx, timeout)
 	defer cancel()
 	target := etcdclient.Target(c.Etcd)
 	target.Endpoints = endpoints
-	return refuseEtcd(target.FindOpen(ctx), "this etcd serves anybody, without a login or a certificate")
+	return target.FindOpen(ctx)
+}
+
+// openEtcdInterval is long, because a protected etcd logs each refused connection.
+const openEtcdInterval = 10 * time.Minute
+
+// etcdAccessWatch notices an etcd that opens while the node runs, or that was down at its start.
+type etcdAccessWatch struct {
+	closedAt time.Time // zero unless etcd was closed when it was last tried, and has responded since
+}
+
+// check returns an error while etcd serves anybody.
+func (w *etcdAccessWatch) check(ctx context.Context, n *Node) error {
+	if !n.store.Connected() {
+		w.closedAt = time.Time{}
+		return nil
+	}
+	if time.Since(w.closedAt) < openEtcdInterval {
+		return nil
+	}
+	if open := n.cfg.findOpenEtcd(ctx, n.etcd.Endpoints(), openEtcdTimeout); open != "" {
+		return fmt.Errorf("%s asks for no login or certificate", open)
+	}
+	w.closedAt = time.Now()
+	return nil
 }
 
 // refuseEtcd returns nil for an empty endpoint.

@@ -83,4 +83,5 @@ func TestOpenEtcdStopsNoRestartWhileItIsDown(t *testing.T) {
 	s.wantCluster(id)
 	etcd.Restart(t)
 	s.await(http.MethodGet, "/nodes", "", "200 OK")
+	s.await(http.MethodGet, "/health.json", "", "etcd serves anybody")
 }

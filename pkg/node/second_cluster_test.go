@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,6 +40,8 @@ func TestLeftoverBootstrapCreatesNoSecondCluster(t *testing.T) {
 	first.wipe()
 	first.createsNoCluster("instead of --bootstrap")
 	second.stop()
+	first.createsNoCluster("instead of --bootstrap") // the calls also end with a decommission
+	noError(t, os.Remove(filepath.Join(first.cfg.DataDir, "cluster-exists")))
 	first.start()
 	if first.clusterID() == id {
 		t.Error("without the old nodes, the empty one is in their cluster")

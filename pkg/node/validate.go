@@ -84,6 +84,7 @@ func (c Config) Validate() error {
 	c.Etcd.validate(&p)
 	c.validateAddresses(&p)
 	c.validateExposure(&p)
+	c.validateAnonymous(&p)
 	c.validateTopics(&p)
 	c.validateRaft(&p)
 	c.validateTiering(&p)

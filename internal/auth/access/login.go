@@ -44,7 +44,7 @@ type Origin struct {
 	CommonName   string       `json:"common_name,omitempty"`
 	NotAfter     time.Time    `json:"not_after,omitzero"`
 	Identity     pki.Identity `json:"-"`
-	// ClusterCA says that a CA of the nodes has signed the certificate, and not one for clients only.
+	// ClusterCA says that the nodes' built-in CA has signed the certificate, and not another that is trusted.
 	ClusterCA bool `json:"cluster_ca,omitempty"`
 	// BadCertificate says why the caller's certificate could not be verified.
 	BadCertificate string `json:"bad_certificate,omitempty"`
@@ -57,7 +57,7 @@ func NewOrigin(entry, remote string, peer tlsnet.Peer, anonymous bool) Origin {
 	if cert := peer.Certificate; cert != nil {
 		o.Subject, o.CommonName, o.NotAfter = pki.LegacyName(cert), cert.Subject.CommonName, cert.NotAfter
 		o.KafkaSubject = pki.DistinguishedName(cert)
-		o.ClusterCA = peer.ClusterCA
+		o.ClusterCA = peer.ClusterCA && pki.NamesBuiltInIssuer(cert) // a gateway may trust a company's CA too
 	}
 	if peer.BadCertificate != nil {
 		o.Anonymous, o.BadCertificate = false, peer.BadCertificate.Error()

@@ -1,9 +1,12 @@
 package access
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 func TestLocalSuperUserNeedsTheClustersOwnLogin(t *testing.T) {
@@ -39,4 +42,14 @@ func TestLocalSuperUserNeedsTheClustersOwnLogin(t *testing.T) {
 	f(certificate(true, true), true)
 	f(certificate(true, false), false) // --tls-client-ca, or a gateway that does not tell
 	f(certificate(false, true), false) // --tls-ca
+}
+
+func TestCompanyCABesideTheBuiltInOneIsNotTheClusters(t *testing.T) {
+	for organization, want := range map[string]bool{"raftsman": true, "Example Ltd": false} {
+		cert := &x509.Certificate{Issuer: pkix.Name{Organization: []string{organization}}}
+		from := NewOrigin(EntryKafkaGateway, "192.0.2.1:1", tlsnet.Peer{Certificate: cert, ClusterCA: true}, false)
+		if from.ClusterCA != want {
+			t.Errorf("issued by %s: ClusterCA is not %v", organization, want)
+		}
+	}
 }

@@ -39,6 +39,7 @@ type restoreFlags struct {
 	yes          bool
 	force        bool
 	allowMissing bool
+	insecureEtcd bool
 	format       output.Format
 }
 
@@ -84,6 +85,7 @@ is interrupted, run it again.`,
 	fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	fs.BoolVar(&f.force, "force", false, "restore even if etcd seems healthy, or holds another cluster under this prefix")
 	fs.BoolVar(&f.allowMissing, "allow-missing-nodes", false, "restore without the views of some nodes")
+	fs.BoolVar(&f.insecureEtcd, "insecure-etcd", false, "restore a secured cluster into an etcd that serves anybody on the network")
 	f.format.Bind(cmd)
 	return cmd
 }
@@ -123,6 +125,9 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	}
 	result := &restoreResult{RestorePlan: plan, Unreachable: found.unreachable}
 	result.Refused = f.refusals(result)
+	if open := f.openEtcd(cmd.Context(), keys, plan, client.Endpoints()); open != "" {
+		result.Refused = append(result.Refused, fmt.Sprintf("the cluster is secured, and etcd at %s serves anybody: create its users again and run etcdctl auth enable, or use --insecure-etcd", open))
+	}
 	if f.dryRun || len(result.Refused) > 0 {
 		if err := output.Render(cmd, f.format, result, result.table); err != nil {
 			return err
@@ -172,6 +177,20 @@ func (f *restoreFlags) refusals(r *restoreResult) (why []string) {
 		why = append(why, fmt.Sprintf("the views of nodes %s are missing: start them, name their address with --http, give their data directory with --data-dir, or go without them with --allow-missing-nodes", output.Numbers(r.Missing)))
 	}
 	return why
+}
+
+// openEtcd returns an endpoint at which anybody could change the users and ACLs that the plan puts back, or "".
+// An etcd that has lost its data has also lost its logins.
+func (f *restoreFlags) openEtcd(ctx context.Context, keys cluster.Keys, plan *cluster.RestorePlan, endpoints []string) string {
+	secures := slices.ContainsFunc(plan.Writes, func(w cluster.Write) bool { return plan.Prefix+w.Key == keys.Security() })
+	if !secures || f.insecureEtcd {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreAlive)
+	defer cancel()
+	target := etcdclient.Target(f.etcd)
+	target.Endpoints = endpoints
+	return target.FindOpen(ctx)
 }
 
 // confirm shows the plan and asks for the cluster's name.

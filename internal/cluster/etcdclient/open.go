@@ -1,9 +1,11 @@
 package etcdclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 
@@ -39,7 +41,7 @@ func (e Target) FindOpen(ctx context.Context) string {
 	}
 	return firstResult(ctx, endpoints, func(ctx context.Context, url string) string {
 		if isLocal(ctx, url) { // etcd may listen on the network too
-			return firstResult(ctx, e.advertised(ctx, url), e.openAt)
+			return cmp.Or(e.openOnAllAddresses(ctx, url), firstResult(ctx, e.advertised(ctx, url), e.openAt))
 		}
 		return e.openAt(ctx, url)
 	})
@@ -51,17 +53,37 @@ func (e Target) openAt(ctx context.Context, url string) string {
 		return ""
 	}
 	return firstResult(ctx, e.addresses(ctx, url), func(ctx context.Context, addr string) string {
-		conn, err := e.dialAnonymously(addr, e.usesTLS(url))
-		if err != nil {
-			return ""
-		}
-		defer conn.Close()
-		read := &etcdserverpb.RangeRequest{Key: []byte(e.Prefix), CountOnly: true}
-		if _, err := etcdserverpb.NewKVClient(conn).Range(ctx, read); err != nil {
+		if !e.servesAnybody(ctx, addr, e.usesTLS(url)) {
 			return ""
 		}
 		return url
 	})
+}
+
+// unusedLoopback is an address that nobody chooses, so what responds there listens on all addresses.
+const unusedLoopback = "127.255.255.254"
+
+// openOnAllAddresses returns the wildcard address of an etcd on this machine that serves anybody there, or "".
+func (e Target) openOnAllAddresses(ctx context.Context, url string) string {
+	if isSocket(url) || e.Dial != nil || runtime.GOOS != "linux" { // only Linux routes all of 127/8
+		return ""
+	}
+	_, port, _ := net.SplitHostPort(hostPort(url)) // isLocal has parsed it
+	if !e.servesAnybody(ctx, net.JoinHostPort(unusedLoopback, port), e.usesTLS(url)) {
+		return ""
+	}
+	return net.JoinHostPort("0.0.0.0", port)
+}
+
+func (e Target) servesAnybody(ctx context.Context, addr string, withTLS bool) bool {
+	conn, err := e.dialAnonymously(addr, withTLS)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	read := &etcdserverpb.RangeRequest{Key: []byte(e.Prefix), CountOnly: true}
+	_, err = etcdserverpb.NewKVClient(conn).Range(ctx, read)
+	return err == nil
 }
 
 // advertised returns the members' client URLs, if etcd tells them to an anonymous client.

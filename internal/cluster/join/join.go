@@ -144,9 +144,6 @@ func (s *Session) enter(ctx context.Context) error {
 	case o.Discover:
 		return s.look(ctx)
 	}
-	if err := o.MayCreate(ctx, s.listenOn); err != nil {
-		return err
-	}
 	if err := (maker{s}).Make(ctx); err != nil {
 		return err
 	}
@@ -170,6 +167,9 @@ type maker struct{ s *Session }
 
 // Make implements discovery.Maker.
 func (m maker) Make(ctx context.Context) error {
+	if err := m.s.opts.MayCreate(ctx, m.s.listenOn); err != nil {
+		return err
+	}
 	if err := m.s.secure(ctx, ""); err != nil {
 		return err
 	}
