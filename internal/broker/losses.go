@@ -103,7 +103,7 @@ func settingsOf(t cluster.Topic) losses.Settings {
 
 // ofTopic returns what a change loses that makes next of a topic.
 func (lc lossCheck) ofTopic(c kafka.ConfigChange, t, next cluster.Topic) []losses.Loss {
-	if !matters(c, t) {
+	if !matters(c, t) && !matters(c, next) {
 		return nil
 	}
 	before := lc.state(lc.b.Store.View())
@@ -126,7 +126,7 @@ func (lc lossCheck) countTopics(ctx context.Context, changes []kafka.ConfigChang
 	var found []losses.Loss
 	for _, c := range changes {
 		t, exists := lc.b.Store.View().Topics.Lookup(c.Resource.Name)
-		if c.Resource.Type != kafka.ConfigTopic || !exists || !matters(c, t) {
+		if c.Resource.Type != kafka.ConfigTopic || !exists {
 			continue
 		}
 		next := t

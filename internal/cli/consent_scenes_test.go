@@ -143,6 +143,26 @@ func startDiverged(t *testing.T, s *stage) {
 	s.witness(t, "consume orders", "late")
 }
 
+func startFailedOver(t *testing.T, s *stage) {
+	east, atEast := startPair(t)
+	s.run(t, "produce orders"+atEast, "mirror create east --from "+east.Brokers()[0])
+	awaitLine(t, "consume orders", "yes")
+	s.run(t, "mirror promote east --force")
+	s.repair = func() { s.run(t, "mirror switch east --source-http "+east.HTTP[0]) }
+}
+
+func startProtected(t *testing.T, s *stage) {
+	s.startNodes(t, 1, nil)
+	s.save(t, "omits.yaml", "cluster: {config: {}}\ntopics: [{name: vault, config: {}}]\n")
+	s.save(t, "no-letters.yaml", "groups: [{name: workers, config: {}}]\n")
+	s.run(t,
+		"topic create vault -p 1 -c deletion.protection.enable=true", "produce vault", "cluster config set delete.topic.enable=false",
+		"group config set workers errors.deadletterqueue.topic.name=dlq.workers",
+	)
+	s.witness(t, "consume vault", "yes")
+	s.witness(t, "export", "dlq.workers")
+}
+
 // produceOld writes a record that the default retention of a week would delete.
 func produceOld(t *testing.T, c *testcluster.Cluster, topic string) {
 	old := &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("old"), Timestamp: time.Now().AddDate(0, 0, -30)}

@@ -31,7 +31,7 @@ var readers = []string{
 // changers add or move something, or replace the one value that they name. They destroy nothing.
 var changers = []string{
 	"acl create", "backup create", "backup keygen", "backup restore-security", "backup verify", "cluster rebalance pause",
-	"cluster rebalance resume", "cluster verify", "consume", "dev", "gateway", "group config set", "group config unset", "group redrive",
+	"cluster rebalance resume", "cluster verify", "consume", "dev", "gateway", "group config set", "group config unset",
 	"manpages", "mirror create", "mirror pause", "mirror resume", "node drain", "node undrain", "ops cancel", "partition move",
 	"partition transfer", "produce", "profile use", "quota set", "schema config", "schema import", "schema register",
 	"security client-settings", "security create-secret", "security join-token", "security rotate-ca", "serve", "shard merge", "shard move",
@@ -39,10 +39,6 @@ var changers = []string{
 
 	// These delete only the topics that they have created.
 	"bench consume", "bench failover", "bench produce", "cluster check", "torture",
-	// This cannot be undone, and only its flag --raise changes anything.
-	"cluster level",
-	// This is refused while the mirror has a topic.
-	"mirror delete", "POST /mirrors/{name}/delete",
 	// These run only in the chart's pods. Its values are the consent, which they pass on to apply and cluster resize.
 	"kubernetes apply", "kubernetes create-secret", "kubernetes publish-ca", "kubernetes resize", "kubernetes write-rack",
 
@@ -65,7 +61,13 @@ var changers = []string{
 }
 
 // ownConsent destroy what their names say, and have no argument that could be left out.
-var ownConsent = []string{"POST /security/retire-ca"}
+var ownConsent = []string{"POST /security/retire-ca", "POST /mirrors/{name}/delete"}
+
+// ownFlags give something up for good, and only with a flag that does nothing else.
+var ownFlags = map[string]string{
+	"cluster level": "raise",        // the way back to the previous version
+	"group redrive": "skip-missing", // the jobs whose records are gone; it also needs --execute
+}
 
 const (
 	refused    = exitcode.Refused
@@ -73,7 +75,8 @@ const (
 	notFound   = http.StatusNotFound
 	conflict   = http.StatusConflict
 
-	needsYes = "--yes goes ahead"
+	needsYes     = "--yes goes ahead"
+	keepsRecords = "a protected topic must keep its records"
 )
 
 // scenes have everything that can destroy. Consent to a command is a flag. A request whose name and arguments say
@@ -135,6 +138,18 @@ var scenes = []scene{
 	{name: "a diverged standby", start: startDiverged, attempts: []attempt{
 		{of: "mirror recopy", with: "west --discard", code: refused, says: needsYes},
 		{of: "POST /mirrors/{name}/recopy", path: "/mirrors/west/recopy", with: `{"topic":"orders"}`, code: http.StatusOK, says: `"halt"`},
+	}},
+	{name: "a failover", start: startFailedOver, attempts: []attempt{
+		{of: "mirror delete", with: "east", code: refused, says: needsYes},
+	}},
+	{name: "a protected topic", start: startProtected, attempts: []attempt{
+		{of: "apply", with: "-f {dir}/omits.yaml --yes --accept-loss", code: 0, says: "no changes"},
+		{of: "apply", with: "-f {dir}/no-letters.yaml", code: refused, says: needsYes},
+		{of: "topic delete", with: "vault --yes", code: refused, says: "delete.topic.enable"},
+		{of: "topic trim", with: "vault --before end --yes", code: refused, says: "is protected"},
+		{of: "topic config set", with: "vault retention.ms=1 --accept-loss", code: refused, says: keepsRecords},
+		{of: "cluster config set", with: "log.retention.ms=1 --accept-loss", code: refused, says: keepsRecords},
+		{of: "TopicService/AlterTopicConfig", with: `{"name":"vault","set":{"retention.ms":"1"},"accept_loss":true}`, code: badRequest, says: keepsRecords},
 	}},
 	{name: "shorter retentions", start: startWithOldRecords, attempts: []attempt{
 		{of: "topic config set", with: "ledger retention.ms=1h", code: refused, says: "--accept-loss"},

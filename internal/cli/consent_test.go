@@ -92,6 +92,14 @@ func checkClassification(t *testing.T) {
 	}
 	slices.Sort(destroyers)
 	classes := make(map[string]int)
+	for name, flag := range ownFlags {
+		classes[name]++
+		cmd, _, err := newRoot().Find(strings.Fields(name))
+		expect.NoError(t, err)
+		if f := cmd.Flags().Lookup(flag); f == nil || f.DefValue != "false" {
+			t.Errorf("%s must have the flag --%s, which is off by default", name, flag)
+		}
+	}
 	for _, name := range slices.Concat(readers, changers, ownConsent, slices.Compact(destroyers)) {
 		classes[name]++
 	}

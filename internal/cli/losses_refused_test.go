@@ -184,6 +184,7 @@ func TestProtectedTopicKeepsItsRecords(t *testing.T) {
 	const heirKeepsAWeek = "{cluster: {config: {log.retention.ms: 1d}}, topics: [{name: heir, config: {retention.ms: 7d, deletion.protection.enable: true}}]}"
 	expectLine(t, 0, heirKeepsAWeek, "apply -f -", "made 2 changes")
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=false")
+	kafkaRefuses(adm.AlterTopicConfigsState(t.Context(), []kadm.AlterConfig{{Name: "deletion.protection.enable", Value: new("true")}}, "ledger"))
 	expectLine(t, 0, "", "topic config set ledger retention.ms=30d")
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -143,4 +144,40 @@ func TestRemediesWorkWithoutTheSource(t *testing.T) {
 	expectLine(t, 0, "", "mirror set east --config retention.ms=2h")
 	expectLine(t, 0, "", "mirror promote east --force", "retention.ms=2h begins to delete")
 	expectLine(t, 0, "", "topic config get gone retention.ms", "2h")
+}
+
+func TestRetentionWithAnUnknownSource(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create ledger fresh -p 1 -c retention.ms=-1"+atEast)
+	produceOld(t, east, "ledger")
+	expectLine(t, 0, "", "mirror create east --config retention.ms=7d --from "+east.Brokers()[0])
+	awaitLine(t, "consume ledger", "old")
+	awaitLine(t, "mirror status", "2 copying")
+	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=true")
+	expectLine(t, 0, "", "topic delete --yes ledger fresh"+atEast)
+	awaitLine(t, "mirror status", "the source's value is unknown (topics: ledger)")
+
+	const remedy = "mirror set east --config retention.ms=-1"
+	expectLine(t, exitcode.Refused, "", "mirror set east --unset retention.ms --accept-loss", "no value to return to", remedy)
+	expectLine(t, exitcode.Refused, "", "mirror promote east --force --accept-loss", keepsRecords)
+	expectLine(t, 0, "", "mirror promote east --force --topics fresh")
+	expectLine(t, 0, "", remedy)
+	expectLine(t, 0, "", "mirror promote east --force")
+	expectLine(t, 0, "", "topic config get ledger retention.ms", "-1")
+}
+
+func TestReverseConfigNeedsConsentToCompact(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create ledger -p 1 -c deletion.protection.enable=true"+atEast)
+	expectLine(t, 0, "first\nsecond\n", "produce ledger --key k"+atEast)
+	expectLine(t, 0, "", "mirror create east --from "+east.Brokers()[0])
+	awaitLine(t, "consume ledger", "second")
+
+	line := "mirror switch east --reverse-config cleanup.policy=compact --source-http " + east.HTTP[0]
+	expectLine(t, exitcode.Refused, "", line+" --accept-loss", "the source's topic ledger may lose records", keepsRecords)
+	const seal = `{"step":"seal","switch":{"id":"x","peer":"east"},"mirror":{"cluster_id":"west","topics":["*"],"config":{"cleanup.policy":"compact"}}}`
+	expectPost(t, east, "/mirrors/west/switch", seal, http.StatusConflict, keepsRecords)
+	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=false"+atEast)
+	expectLine(t, exitcode.Refused, "", line, "up to 2 of the records", "--accept-loss")
+	expectLine(t, 0, "", line+" --accept-loss", "this cluster is the primary")
 }

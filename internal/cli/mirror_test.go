@@ -24,7 +24,7 @@ var mirrorCases = []commandCase{
 	{path: "mirror resume", json: "old -o json", fails: "a/b"},
 	{path: "mirror recopy", json: "old --discard -o json", fails: "old"},
 	{path: "mirror promote", json: "old --force -o json", fails: "old --topics="},
-	{path: "mirror delete", json: "old -o json", fails: "old"},
+	{path: "mirror delete", json: "old --yes -o json", fails: "old"},
 }
 
 // TestCommandsOfMirrors copies from a secured cluster.

@@ -87,11 +87,14 @@ func (v *View) topicDefaults() config.Brokers {
 
 // checkKeepsRecords refuses an operator's put that would let a protected topic lose records. Nobody counts them here.
 func checkKeepsRecords(name string, last, next Topic, defaults config.Brokers) error {
+	if last.ID == "" { // a new topic has none
+		return nil
+	}
 	before := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: last.Config}}
 	after := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: next.Config}}
 	for _, l := range losses.Between(before, after) {
 		if l.Protected {
-			return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}} and wait for topic_id`, l, config.DeletionProtection)
+			return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}}, wait for topic_id, and protect it only after the change`, l, config.DeletionProtection)
 		}
 	}
 	return nil

@@ -43,6 +43,9 @@ type Plan struct {
 	Losses Problems
 	// Warnings are about anything else.
 	Warnings Problems
+	// NeedsConsent says that one of the Losses is not stated in the document: the caller's own access, or the
+	// safety of jobs or copies that an omitted setting gave.
+	NeedsConsent bool
 
 	// verdict has the elements of Losses, in the same order: only addLoss adds to them.
 	verdict    losses.Verdict
@@ -135,7 +138,11 @@ func alter(kind kmsg.ConfigResourceType, resource string, from, to settings) alt
 
 func (p *planner) planCluster() {
 	from, to, line := p.have.cluster.config, p.want.cluster.config, p.want.cluster.line
-	if to == nil || maps.Equal(from, to) {
+	if to == nil {
+		return
+	}
+	to = p.keepProtection("the cluster", line, from, to)
+	if maps.Equal(from, to) {
 		return
 	}
 	p.next = p.have.brokers.With(config.DynamicDefaultBroker, to)

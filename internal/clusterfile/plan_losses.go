@@ -23,11 +23,13 @@ func (p *planner) planLosses() {
 		before.Groups[name] = p.have.groups[name].config
 	}
 	before.Caller, before.ACLs, after.ACLs = p.have.caller, slices.Collect(maps.Keys(p.have.acls)), slices.Collect(maps.Keys(p.result.acls))
+	p.NeedsConsent = p.weakenedByOmission(before, after)
 	for _, l := range losses.Between(before, after) {
 		line := p.want.cluster.line
 		switch t := p.want.topics[l.Name]; {
 		case l.Kind == losses.Access:
 			line = 0
+			p.NeedsConsent = true
 		case l.Of == losses.Group && l.Name != "":
 			line = p.want.groups[l.Name].line
 		case l.Of == losses.Topic && (t.config != nil || l.Setting == config.ReplicationFactor):

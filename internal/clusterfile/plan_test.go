@@ -55,6 +55,32 @@ func TestLosses(t *testing.T) {
 	loses(withConfigs("offsets.retention.minutes: 2d", ""), withConfigs("offsets.retention.minutes: 1d", ""), "line 1: groups may lose offsets: offsets.retention.minutes goes from 2d to 1d")
 }
 
+func TestOnlyAStatedValueLiftsAProtection(t *testing.T) {
+	protected := withConfigs("delete.topic.enable: false", "deletion.protection.enable: true")
+	same := planOf(t, protected, protected, false)
+	expect.That(len(same.Changes()), len(same.Warnings)).Is(t, 0, 0)
+	omitted := planOf(t, protected, withConfigs("", ""), true)
+	expect.That(len(omitted.Changes()), len(omitted.Warnings)).Is(t, 0, 2)
+	lifted := planOf(t, protected, withConfigs("delete.topic.enable: true", "deletion.protection.enable: false"), false)
+	expect.That(len(lifted.Changes()), len(lifted.Losses), lifted.NeedsConsent).Is(t, 2, 2, false)
+}
+
+func TestOmissionNeedsConsent(t *testing.T) {
+	f := func(have, want string, needs bool) {
+		t.Helper()
+		p := planOf(t, have, want, false)
+		expect.That(len(p.Losses) > 0, p.NeedsConsent).Is(t, true, needs)
+	}
+	group := func(config string) string { return "groups: [{name: g, config: {" + config + "}}]" }
+	f(group("errors.deadletterqueue.topic.name: dlq.g"), group(""), true)
+	f(group("share.auto.offset.reset: earliest"), group(""), true)
+	f(group("share.auto.offset.reset: earliest"), group("share.auto.offset.reset: latest"), false)
+	const three = "topics: [{name: t, replication-factor: 3, config: {min.insync.replicas: 3}}]"
+	f(three, "topics: [{name: t, config: {}}]", true)
+	f(three, "topics: [{name: t, config: {min.insync.replicas: 2}}]", false)
+	f(withConfigs("", "retention.ms: 30d"), withConfigs("", ""), false)
+}
+
 // Wherever a plan is interrupted, a topic has all of its old values or all of its new ones.
 func TestNoStepMixesOldAndNewSettings(t *testing.T) {
 	var documents []string

@@ -36,6 +36,7 @@ func (p *planner) planTopicSettings(name string) {
 		to, line = from, p.want.cluster.line
 	} else {
 		to = p.leaveToMirror(name, to)
+		to = p.keepProtection("topic "+name, line, from, to)
 	}
 	p.result.topics[name] = topic{configured: configured{config: to}, factor: p.have.topics[name].factor}
 	if config.Tiered(from) && p.cluster != nil {

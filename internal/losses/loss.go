@@ -66,7 +66,7 @@ type Loss struct {
 	To      string `json:"to,omitempty"`
 	// Cut has the records at stake, or for Offsets the commits.
 	Cut Cut `json:"-"`
-	// Protected says that the records are those of a topic that was protected before the change.
+	// Protected says that the records are those of a topic that is protected before or after the change.
 	Protected bool `json:"protected,omitempty"`
 
 	// A node sets the remaining fields.

@@ -97,9 +97,10 @@ func (e effective) does(policy string) bool {
 
 // recordLosses has the rules that delete records.
 func recordLosses(topic string, before, after effective) (all []Loss) {
+	protected := config.Protected(before.own) || config.Protected(after.own)
 	add := func(setting string, cut Cut) {
 		all = append(all, Loss{
-			Kind: Records, Of: Topic, Name: topic, Effect: "may lose records", Cut: cut, Protected: config.Protected(before.own),
+			Kind: Records, Of: Topic, Name: topic, Effect: "may lose records", Cut: cut, Protected: protected,
 			Setting: setting, From: before.ofTopic(setting), To: after.ofTopic(setting),
 		})
 	}

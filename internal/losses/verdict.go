@@ -88,5 +88,5 @@ func (r Refusal) Error() string {
 // NeedsAcceptance is the last warning of a dry run whose change would be refused.
 const NeedsAcceptance = "without --accept-loss, this change is refused"
 
-const protectionRemedy = "a protected topic must keep its records: give it the present value as its own setting, or first set " +
-	config.DeletionProtection + "=false in a change of its own"
+const protectionRemedy = "a protected topic must keep its records: give it the present value as its own setting, or make the change while " +
+	config.DeletionProtection + " is false, and set that in a change of its own"

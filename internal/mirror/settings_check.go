@@ -100,14 +100,67 @@ func (s *Service) checkOverrides(ctx context.Context, name string, change func(*
 	if maps.Equal(next.Config, v.Mirrors[name].Config) || next.Validate() != nil { // the store reports an invalid one
 		return nil
 	}
+	lost := s.overridesLoss(ctx, v, name, next, activeTopics(v, name))
+	lost = append(lost, s.unsetLoss(ctx, v, name, next)...)
+	return lost.Check(false, acceptLoss)
+}
+
+// unsetLoss returns the limits that would outlast their overrides, because the source's values are unknown. A
+// promotion would take them for the source's, and so would not count what they delete.
+func (s *Service) unsetLoss(ctx context.Context, v *cluster.View, name string, next cluster.Mirror) (lost report.Loss) {
+	unsets := func(setting string) bool {
+		_, stays := next.Config[setting]
+		return !stays
+	}
+	now := v.Mirrors[name]
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(now.Config)), unsets) {
+		return nil
+	}
+	found := s.observe(ctx, v, name).SettingsLoss
+	if found == nil { // no controller responds
+		found = s.plannerOf(v, name, now).settingsLoss(sourceSettings{})
+	}
+	var staying []settingLoss
+	for _, e := range found {
+		if slices.ContainsFunc(e.Overrides, unsets) {
+			e.Cut = new(losses.AllRecords) // the promotion may come at any time
+			staying = append(staying, e)
+		}
+	}
+	s.countDeleted(ctx, v, staying)
+	for _, e := range staying {
+		e.Message = "--unset has no value to return to, so " + e.Message
+		e.Lasting = e.Deletes()
+		e.Records = 0 // none is deleted at once
+		lost = append(lost, e.Lost)
+	}
+	return lost
+}
+
+// reverseLoss returns what a reverse mirror's own settings do to this cluster's topics.
+func (s *Service) reverseLoss(ctx context.Context, v *cluster.View, name string, def cluster.Mirror) report.Loss {
+	sealable, _ := v.Sealable(name, def) // Seal returns its error
+	var topics []string
+	for _, t := range sealable {
+		topics = append(topics, t.Name)
+	}
+	def.Promote = nil // as Seal leaves it
+	lost := s.overridesLoss(ctx, v, name, def, topics)
+	for i := range lost {
+		lost[i].Message = "by the reverse mirror's settings (--reverse-config), the source's " + lost[i].Message
+	}
+	return lost
+}
+
+// overridesLoss returns what a definition's settings do to some topics without a further check.
+func (s *Service) overridesLoss(ctx context.Context, v *cluster.View, name string, next cluster.Mirror, topics []string) report.Loss {
 	p := s.plannerOf(v, name, next)
 	before := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
 	after := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
-	_, topics := p.topics(source.Cluster{})
-	for _, t := range topics {
-		here := v.Topics.Get(t.Name)
-		before.Topics[t.Name] = here.Config
-		after.Topics[t.Name], _ = p.settings(here, t)
+	for _, topic := range topics {
+		here := v.Topics.Get(topic)
+		before.Topics[topic] = here.Config
+		after.Topics[topic], _ = p.settings(here, standIn(topic, here))
 	}
 	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool {
 		atOnce := compacts(l) || l.Cut.Evicted
@@ -125,7 +178,7 @@ func (s *Service) checkOverrides(ctx context.Context, name string, change func(*
 		e.Uncounted = count.Uncounted
 		lost = append(lost, e)
 	}
-	return lost.Check(false, acceptLoss)
+	return lost
 }
 
 // checkFailback checks the step after which a former primary follows the deletions of the new one.

@@ -28,12 +28,17 @@ func (p planner) topics(src source.Cluster) (known, unknown []source.Topic) {
 		if t := src.Topic(name); t != nil && t.Err == nil && copies(here.Mirror, p.name, src.ID, *t) {
 			known = append(known, *t)
 		} else if here.Mirror.State != cluster.TopicSealed {
-			copied := maps.Clone(here.Config)
-			maps.DeleteFunc(copied, func(name, _ string) bool { return !config.Mirrored(name) })
-			unknown = append(unknown, source.Topic{Name: name, Config: copied})
+			unknown = append(unknown, standIn(name, here))
 		}
 	}
 	return known, unknown
+}
+
+// standIn returns a source that has a local topic's settings.
+func standIn(name string, here cluster.Topic) source.Topic {
+	copied := maps.Clone(here.Config)
+	maps.DeleteFunc(copied, func(name, _ string) bool { return !config.Mirrored(name) })
+	return source.Topic{Name: name, Config: copied}
 }
 
 // A settingLoss is an entry of the controller's, which does not know the partitions' contents.
@@ -42,6 +47,8 @@ type settingLoss struct {
 	Above int64 `json:"above,omitempty"` // it concerns only partitions with more bytes
 	// Cut has the records that the promotion deletes at once, if the entry is about such a limit.
 	Cut *losses.Cut `json:"cut,omitempty"`
+	// Overrides are the mirror's settings that cause the Cut, if the source's values are unknown.
+	Overrides []string `json:"overrides,omitempty"`
 }
 
 // settingsLoss compares the source's settings with those that a promotion would put into effect here. It uses
@@ -88,22 +95,33 @@ func (p planner) beginningRetention(topics []source.Topic) (all []settingLoss) {
 		before.Topics[t.Name] = maps.Clone(after.Topics[t.Name])
 		before.Topics[t.Name]["retention.ms"], before.Topics[t.Name]["retention.bytes"] = "-1", "-1"
 	}
-	limits := map[string][]string{}
-	cuts := map[string]*losses.Cut{}
+	copied := map[losses.Loss][]string{} // the topics of each limit that came from the source
+	var limits []losses.Loss
 	for _, l := range losses.Between(before, after) {
-		limit := l.Setting + "=" + config.Readable(l.Setting, l.To)
-		limits[limit] = append(limits[limit], l.Name)
-		if _, overridden := p.mirror.Config[l.Setting]; overridden { // any other value was copied from the source
-			cuts[limit] = &l.Cut
+		overrides := slices.DeleteFunc([]string{l.Setting, "cleanup.policy"}, func(name string) bool {
+			_, overridden := p.mirror.Config[name]
+			return !overridden
+		})
+		if len(overrides) > 0 { // it can refuse a promotion, so it is about one topic
+			all = append(all, settingLoss{Lost: p.unknownLimit(l, []string{l.Name}), Cut: &l.Cut, Overrides: overrides})
+			continue
 		}
+		limit := losses.Loss{Setting: l.Setting, To: l.To}
+		if copied[limit] == nil {
+			limits = append(limits, limit)
+		}
+		copied[limit] = append(copied[limit], l.Name)
 	}
-	for _, limit := range slices.Sorted(maps.Keys(limits)) {
-		setting, _, _ := strings.Cut(limit, "=")
-		all = append(all, settingLoss{Cut: cuts[limit], Lost: report.Lost{Kind: report.LostUnknown, Topics: limits[limit], Count: int64(len(limits[limit])),
-			Message: fmt.Sprintf("%s begins to delete records at the promotion, and the source's value is unknown (topics: %s); to keep all records, first run raftsman mirror set %s --config %s=-1",
-				limit, strings.Join(limits[limit], ", "), p.name, setting)}})
+	for _, limit := range limits {
+		all = append(all, settingLoss{Lost: p.unknownLimit(limit, copied[limit])})
 	}
 	return all
+}
+
+func (p planner) unknownLimit(l losses.Loss, topics []string) report.Lost {
+	message := fmt.Sprintf("%s=%s begins to delete records at the promotion, and the source's value is unknown (topics: %s); to keep all records, first run raftsman mirror set %s --config %[1]s=-1",
+		l.Setting, config.Readable(l.Setting, l.To), strings.Join(topics, ", "), p.name)
+	return report.Lost{Kind: report.LostUnknown, Topics: topics, Count: int64(len(topics)), Message: message}
 }
 
 // weigh leaves only those entries lasting that concern something which exists now. A limit that only later records

@@ -53,6 +53,9 @@ func (s *Service) Switch(ctx context.Context, name string, req switchover.Reques
 		}
 		step = req.Switch.Prepare
 	case switchover.Seal:
+		if site.Mirror.Switch.ID != req.Switch.ID {
+			err = s.reverseLoss(ctx, v, name, req.Mirror).Check(false, req.AcceptLoss)
+		}
 		step = req.Switch.Seal(req.Mirror)
 	case switchover.Confirm:
 		step = req.Switch.Confirm
@@ -134,7 +137,9 @@ func (s *Service) checkReverse(ctx context.Context, v *cluster.View, name string
 	}
 	if err != nil {
 		site.Obstacle = explainTimeout(err, site.Mirror).Error()
+		return site, nil
 	}
+	site.SettingsLoss = append(site.SettingsLoss, s.reverseLoss(ctx, v, name, site.Mirror)...)
 	return site, nil
 }
 

@@ -96,7 +96,7 @@ func TestMirrorMove(t *testing.T) {
 
 	l.from.produce("orders", 0, 7)
 	l.await("the late records", func(m report.Mirror) bool { return m.Late == 7 })
-	manual.run(l.to, "raftsman mirror delete kafka")
+	manual.run(l.to, "raftsman mirror delete kafka --yes")
 	check(t, orders.write(l.to))
 	t.Logf("%d orders, %d words", orders.written, app.written)
 }

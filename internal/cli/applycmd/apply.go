@@ -44,10 +44,12 @@ func NewApply() *cobra.Command {
 		Use:   "apply -f FILE",
 		Short: "Make topics, settings, users, ACLs and quotas match a YAML file",
 		Long: `Checks the whole file, and then creates and changes what it lists. A config is complete:
-a setting that it lacks is unset. Everything else stays, unless you give --prune. No topic
-is ever deleted. A file that would delete records that exist is refused without
---accept-loss. Before other changes that may lose something, the command warns, and at a
-terminal it asks. It is safe to repeat. Each section of the file is optional:
+a setting that it lacks is unset, except a protection against deletion. Everything else
+stays, unless you give --prune. No topic is ever deleted. A file that would delete records
+that exist is refused without --accept-loss. Before other changes that may lose something,
+the command warns, and at a terminal it asks. A script needs --yes if it loses its own
+access, or if an omitted setting puts jobs or copies at risk. It is safe to repeat. Each
+section of the file is optional:
 
   cluster:
     config: {log.retention.ms: 14d}
@@ -123,7 +125,8 @@ func (a *apply) attempt(cmd *cobra.Command, c *clusterfile.Cluster, want *cluste
 		a.result.Changes = output.ListOf(plan.Changes())
 		return nil
 	}
-	if plan.Removals() > a.removes || risky && cmdutil.Typed(cmd) {
+	asks := risky && (plan.NeedsConsent || cmdutil.Typed(cmd))
+	if asks || plan.Removals() > a.removes {
 		if err := a.confirmChanges(cmd, plan); err != nil {
 			return err
 		}

@@ -25,8 +25,7 @@ func New() *cobra.Command {
 can miss records, and can halt compacted topics.`),
 		newChange("resume", "Continue copying, and cancel a promotion that still waits", `Continues a paused mirror, and cancels a promotion that still waits for the source.
 Topics that were already promoted stay writable.`),
-		newChange("delete", "Remove a mirror and keep its data", `Removes the definition, and no records. Promote or delete the mirror's topics first.
-Afterwards, records that arrive late at the source are no longer reported.`),
+		newDelete(),
 	)
 }
 

@@ -123,7 +123,7 @@ func (c Change) sets(name string) bool {
 }
 
 func (c Change) apply(set map[string]string, find func(string) (*Def, bool), resource string, inherited func(string) string) (map[string]string, error) {
-	next := protections(set)
+	next := Protections(set)
 	if !c.Replace {
 		maps.Copy(next, set)
 	}

@@ -23,8 +23,8 @@ func differsFrom(set map[string]string, name, harmless string) bool {
 	return ok && Boolean.normal(value) != harmless
 }
 
-// protections are the settings that a replacement of all settings keeps, because its sender may not know of them.
-func protections(set map[string]string) map[string]string {
+// Protections are the settings that a replacement of all settings keeps, because its sender may not know of them.
+func Protections(set map[string]string) map[string]string {
 	kept := make(map[string]string)
 	if Protected(set) {
 		kept[DeletionProtection] = set[DeletionProtection]

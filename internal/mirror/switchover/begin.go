@@ -77,7 +77,9 @@ func (d *Driver) begin(ctx context.Context) (s cluster.Switch, err error) {
 	if s = site.Mirror.Switch; !rev.Sealing() {
 		d.sealedAt = time.Now()
 	}
-	_, err = d.step(ctx, d.Source, d.ReverseName, d.sealing(Seal, s.ID, def))
+	seal := d.sealing(Seal, s.ID, def)
+	seal.AcceptLoss = d.AcceptLoss
+	_, err = d.step(ctx, d.Source, d.ReverseName, seal)
 	return s, err
 }
 
@@ -125,8 +127,8 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 	if topic := firstMissing(target.Topics, source.Readable); topic != "" {
 		return fmt.Errorf("the reverse mirror's user may not describe topic %s on this cluster", topic)
 	}
-	if target.Mirror.Promoted {
-		return d.accept(source.SettingsLoss)
+	if err := d.accept(source.SettingsLoss); err != nil || target.Mirror.Promoted {
+		return err
 	}
 	if topic := firstMissing(source.Topics, target.Topics); topic != "" {
 		return fmt.Errorf("the source's topic %s has no copy here: see raftsman mirror status %s, and check that the mirror's user may describe it", topic, d.Name)

@@ -28,7 +28,7 @@ type Request struct {
 	Step   Step           `json:"step"`
 	Switch cluster.Switch `json:"switch,omitzero"`
 	Mirror cluster.Mirror `json:"mirror,omitzero"` // the reverse mirror, for Check and Seal
-	// AcceptLoss lets Prepare, and the Reverse of a failback, lose what the source keeps.
+	// AcceptLoss lets Prepare, Seal, and the Reverse of a failback, lose what the source keeps.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
@@ -72,7 +72,7 @@ type Site struct {
 	Readable []string `json:"readable,omitempty"`
 	// ShareSettings has the sorted names of each share group's own settings.
 	ShareSettings map[string][]string `json:"share_settings,omitempty"`
-	// SettingsLoss says, after the Check of a failback, what the source's topics would lose by following the target.
+	// SettingsLoss says, after Check, what the source's topics would lose by following the target.
 	SettingsLoss report.Loss `json:"settings_loss,omitempty"`
 	// Obstacle says why a new switch should not begin.
 	Obstacle string `json:"obstacle,omitempty"`

@@ -152,7 +152,7 @@ func (o *operator) usePromoted(ctx context.Context) error {
 		}
 		return violates(partitionsWork, err)
 	}
-	if err := cmp.Or(write(), o.command(ctx, "mirror delete %s", mirrorName), write()); err != nil {
+	if err := cmp.Or(write(), o.command(ctx, "mirror delete %s --yes", mirrorName), write()); err != nil {
 		return err
 	}
 	return violates(mirrorsMatch, o.await(ctx, func(ctx context.Context) error { return o.mirror.compare(ctx, promoted) }))
