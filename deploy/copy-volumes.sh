@@ -78,7 +78,7 @@ done
 sync
 mark ""
 cat <<END
-The volume workers holds ${#volumes[@]} nodes. If you ran more workers than three, set WORKERS in .env. Then run:
+The volume workers holds ${#volumes[@]} nodes. Put WORKERS=${#volumes[@]} into .env, and run:
   ${compose[*]} up -d
 When the cluster is healthy, delete the old volumes:
   docker volume rm ${volumes[*]}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/cluster/shareddir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // sharedDirEtcdTimeout is how long one question to etcd may take.
@@ -72,7 +74,7 @@ func (n *nodeFlags) claimSubdirectory(ctx context.Context) (*shareddir.Claim, er
 	for {
 		err := n.checkSharedDir(ctx)
 		if err == nil {
-			return n.sharedDir().Claim(ctx)
+			return n.sharedDir().Claim(ctx, n.advertisedPeer())
 		}
 		if !errors.Is(err, errEtcdSilent) {
 			return nil, err
@@ -84,6 +86,19 @@ func (n *nodeFlags) claimSubdirectory(ctx context.Context) (*shareddir.Claim, er
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// advertisedPeer returns the address that the node will give to its peers, or "" if there is none.
+func (n *nodeFlags) advertisedPeer() string {
+	bound, err := net.ResolveTCPAddr("tcp", n.cfg.PeerAddr)
+	if err != nil {
+		return "" // the node reports it
+	}
+	if bound.IP == nil {
+		bound.IP = net.IPv4zero
+	}
+	peer, _ := node.Advertised(n.cfg.PeerAdvertise, bound)
+	return peer
 }
 
 // checkSharedDir refuses to start a set of empty nodes in a cluster whose records are elsewhere.

@@ -76,6 +76,12 @@ func (p *Directory) Load() SavedTime {
 	return file.Time
 }
 
+// Saved returns the other nodes as the node of a data directory last knew them, or nothing if that is unreadable.
+func Saved(fsys vfs.FS, dir string) []cluster.Node {
+	file, _ := readPeers(fsys, dir) // Load reports the error
+	return file.Nodes
+}
+
 // peerList is peersFile.
 type peerList struct {
 	Nodes []cluster.Node `json:"nodes"`

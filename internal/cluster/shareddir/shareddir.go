@@ -27,7 +27,7 @@ const (
 )
 
 // Remedy is the way from data directories on volumes of their own to a shared one.
-const Remedy = "with docker-compose.yml, run deploy/copy-volumes.sh; otherwise copy each node's data directory into a subdirectory of its own"
+const Remedy = "with docker-compose.yml, run deploy/copy-volumes.sh; otherwise copy each node's data directory into a subdirectory named node-ID"
 
 // Dir is a directory that holds data directories.
 type Dir struct {
@@ -45,7 +45,7 @@ type Claim struct {
 // Close releases the subdirectory. Its node must have ended.
 func (c *Claim) Close() error { return c.lock.Close() }
 
-// Check refuses a directory in which a node would start empty, or with a part of its data.
+// Check refuses a directory in which a node would start empty, with a part of its data, or twice.
 func (d Dir) Check() error {
 	id, used, _ := datadir.Owner(d.FS, d.Path) // a corrupt identity is the node's to report
 	if used {
@@ -55,7 +55,11 @@ func (d Dir) Check() error {
 	if err == nil && info.Size() > 0 {
 		return fmt.Errorf("--data-dir-shared: the copy of the data directories into %s is incomplete: run deploy/copy-volumes.sh again", d.Path)
 	}
-	return nil
+	all, err := d.list()
+	if err != nil {
+		return err
+	}
+	return refuseCopies(all)
 }
 
 // HasNodes reports whether a node has ever used one of the subdirectories.
@@ -65,8 +69,9 @@ func (d Dir) HasNodes() (bool, error) {
 }
 
 // Claim takes the free subdirectory that the cluster needs most, or else a new one. It never takes
-// that of a node which was decommissioned and holds nothing.
-func (d Dir) Claim(ctx context.Context) (*Claim, error) {
+// that of a node which was decommissioned and holds nothing. Among equals it takes the node that
+// had peer, the address which this process will advertise: without etcd, the others look for it there.
+func (d Dir) Claim(ctx context.Context, peer string) (*Claim, error) {
 	if err := d.FS.MkdirAll(d.Path); err != nil {
 		return nil, err
 	}
@@ -79,7 +84,8 @@ func (d Dir) Claim(ctx context.Context) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range byNeed(all, d.newestView(all)) {
+	view := d.newestView(all)
+	for _, s := range byNeed(all, view, d.nodeAt(peer, all, view)) {
 		claim, err := d.try(s.path)
 		if !errors.Is(err, vfs.ErrLocked) {
 			return claim, err

@@ -49,7 +49,7 @@ func saveView(t *testing.T, d Dir, node int32, revision int, holders, decommissi
 
 func claim(t *testing.T, d Dir) *Claim {
 	t.Helper()
-	c, err := d.Claim(t.Context())
+	c, err := d.Claim(t.Context(), "")
 	expect.NoError(t, err)
 	return c
 }
@@ -84,13 +84,43 @@ func TestUnusedAndCorruptSubdirectories(t *testing.T) {
 	expect.That(names(t, d, 4)).Is(t, "2 3 1 4")
 }
 
+func TestCopiesOfANode(t *testing.T) {
+	d := withNodes(t, 2)
+	copyTo := func(dir string) {
+		expect.NoError(t, d.FS.MkdirAll(dir), identity.Save(d.FS, dir, identity.Identity{ClusterID: "c", NodeID: 1, Incarnation: "i"}))
+	}
+	copyTo("/data/1.bak")
+	expect.NoError(t, d.FS.MkdirAll("/data/lost+found"), d.Check())
+	expect.That(names(t, d, 3)).Is(t, "1 2 3")
+	copyTo("/data/node-1")
+	expect.That(strings.Contains(fmt.Sprint(d.Check()), "/data/1 and /data/node-1 both hold node 1")).Is(t, true)
+}
+
+func TestANodeKeepsItsAddress(t *testing.T) {
+	f := func(peer string, holders []int, want string) {
+		t.Helper()
+		d := withNodes(t, 3)
+		saveView(t, d, 1, 10, holders, nil)
+		const older = `{"nodes":[{"node":2,"peer":"c:7070","started":"2027-01-01T00:00:00Z"}]}`
+		const newer = `{"nodes":[{"node":2,"peer":"b:7070","started":"2027-01-02T00:00:00Z"},{"node":3,"peer":"c:7070","started":"2027-01-02T00:00:00Z"}]}`
+		expect.NoError(t, vfs.WriteSealed(d.FS, "/data/1/peers.json", []byte(newer)), vfs.WriteSealed(d.FS, "/data/3/peers.json", []byte(older)))
+		c, err := d.Claim(t.Context(), peer)
+		expect.NoError(t, err)
+		expect.That(path.Base(c.Path)).Is(t, want)
+	}
+	f("b:7070", []int{1, 2, 3}, "2")
+	f("c:7070", []int{1, 2, 3}, "3")
+	f("new:7070", []int{1, 2, 3}, "1")
+	f("c:7070", []int{2}, "2") // replicas count for more
+}
+
 func TestARestartMakesNoNewNode(t *testing.T) {
 	d := withNodes(t, 3)
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
 			for range 20 {
-				c, err := d.Claim(t.Context())
+				c, err := d.Claim(t.Context(), "")
 				if err != nil || !slices.Contains([]string{"/data/1", "/data/2", "/data/3"}, c.Path) {
 					t.Errorf("took %v: %v", c, err)
 					return
