@@ -2,11 +2,10 @@ package redrive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -42,29 +41,50 @@ func (d *droppedJobs) count(offsets share.Ranges) {
 	d.due = d.due.Without(offsets)
 }
 
-// findDropped adds queues for the partitions that have dropped jobs, or whose leaders do not say.
+// findDropped adds queues for the chosen partitions that have dropped jobs, or whose leaders do not say. One that
+// has no leader and no letters has failed already, because waiting for it would hold up the others.
 func (r *run) findDropped(ctx context.Context) error {
-	var offsets clientutil.GroupOffsets
-	err := retry(ctx, r.Timeout, func(ctx context.Context) error {
-		offsets = clientutil.ShareOffsets(ctx, kadm.NewClient(r.client), []string{r.Group})[r.Group]
-		return offsets.Err
+	var reports []clientutil.ShareReport
+	err := retry(ctx, r.Timeout, func(ctx context.Context) (err error) {
+		reports, err = r.reports(ctx)
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("get the group's offsets: %w", err)
 	}
-	positions := offsets.Positions(nil)
-	reporting, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	clientutil.AddShareReports(reporting, r.client, r.Group, positions)
-	for _, p := range positions {
-		switch report := p.Queue; {
-		case report == nil, report.HasDropped():
-			r.letters.queueOf(partition{topic: p.Topic, index: p.Partition})
-		case report.Redrivable == nil && r.DeadLetterTopic == "":
-			return errLevel
+	for _, p := range reports {
+		if p.Report != nil && !p.Report.HasDropped() {
+			if p.Report.Redrivable == nil && r.DeadLetterTopic == "" {
+				return errLevel
+			}
+			continue
+		}
+		q := r.letters.queueOf(partition{topic: p.Topic, index: p.Partition})
+		if q != nil && q.total == 0 && clientutil.Retriable(p.Err) {
+			q.err = ErrNoLeader
 		}
 	}
 	return nil
+}
+
+// reports asks only the leaders of the chosen partitions.
+func (r *run) reports(ctx context.Context) ([]clientutil.ShareReport, error) {
+	chosen := make(map[string][]int32)
+	for topic, only := range r.Topics {
+		count, err := r.reader.describe(ctx, topic)
+		if err != nil && !errors.Is(err, errNoTopic) {
+			return nil, err
+		}
+		for index := range count {
+			if len(only) == 0 || slices.Contains(only, index) {
+				chosen[topic] = append(chosen[topic], index)
+			}
+		}
+	}
+	if len(r.Topics) > 0 && len(chosen) == 0 {
+		return nil, nil
+	}
+	return clientutil.ShareReports(ctx, r.client, r.Group, chosen)
 }
 
 // advanceDropped gives back as many dropped jobs as it can. It returns nil if none are left.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -86,6 +87,7 @@ func parseLetter(r *kgo.Record, group string) (partition, *letter, bool) {
 // A letterTopic sorts a group's letters into queues, by the partitions of their jobs.
 type letterTopic struct {
 	name, group string
+	optional    bool // see Options.TopicMayBeMissing
 	chosen      map[string][]int32
 
 	next    map[int32]int64 // the first unread offset of each partition
@@ -95,7 +97,10 @@ type letterTopic struct {
 }
 
 func newLetterTopic(opts Options) letterTopic {
-	return letterTopic{name: opts.DeadLetterTopic, group: opts.Group, chosen: opts.Topics, next: map[int32]int64{}, queues: map[partition]*queue{}}
+	return letterTopic{
+		name: opts.DeadLetterTopic, group: opts.Group, optional: opts.TopicMayBeMissing, chosen: opts.Topics,
+		next: map[int32]int64{}, queues: map[partition]*queue{},
+	}
 }
 
 // catchUp reads up to the current end.
@@ -108,6 +113,9 @@ func (t *letterTopic) catchUp(ctx context.Context, r reader) error {
 		partitions, err = r.describe(ctx, t.name)
 		return err
 	})
+	if errors.Is(err, errNoTopic) && t.optional && len(t.next) == 0 {
+		err = nil
+	}
 	for index := int32(0); index < partitions && err == nil; index++ {
 		err = t.readPartition(ctx, r, index)
 	}

@@ -18,6 +18,7 @@ const (
 
 var (
 	errEmptyResponse = errors.New("the node returns no data; see raftsman cluster health")
+	errNoTopic       = lasting{errors.New("the topic does not exist; raftsman topic list shows all")}
 	errRecreated     = lasting{errors.New("the topic was created again meanwhile; repeat the command")}
 )
 
@@ -49,7 +50,7 @@ func (r reader) describe(ctx context.Context, topic string) (int32, error) {
 	t := resp.Topics[0]
 	switch id, known := r.ids[topic]; {
 	case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
-		return 0, lasting{errors.New("the topic does not exist; raftsman topic list shows all")}
+		return 0, errNoTopic
 	case t.ErrorCode != 0:
 		return 0, kerr.ErrorForCode(t.ErrorCode)
 	case known && id != t.TopicID:

@@ -49,9 +49,12 @@ const (
 var (
 	ErrMissing = errors.New("letters cannot be given back")
 	ErrMixed   = errors.New("some dropped jobs cannot be told from finished ones")
+	// ErrNoLeader is returned only if no partition has failed for another reason.
+	ErrNoLeader = errors.New("the partition's leader does not say whether it has dropped jobs: see raftsman cluster health, and then repeat the redrive")
 
 	errLevel = fmt.Errorf("the group has no dead-letter topic, and groups remember their dropped jobs only from feature level %d: "+
-		"run raftsman cluster level --raise, or name an earlier topic with --dead-letter-topic", featurelevel.DroppedJobs)
+		"raftsman cluster level --raise starts that, but does not return the jobs that are already dropped; "+
+		"raftsman group reset delivers those again with the finished ones, and --dead-letter-topic names an earlier topic", featurelevel.DroppedJobs)
 )
 
 // Refused reports whether an error of Run stays until the caller chooses another option.
@@ -67,6 +70,10 @@ type Options struct {
 	OnlyDropped     bool               // do not look for the group's dead-letter topic
 	Topics          map[string][]int32 // of the jobs; no topics or no partitions mean all
 	Execute         bool               // otherwise Run only counts
+
+	// TopicMayBeMissing says that a DeadLetterTopic which does not exist has no letters. That holds for the
+	// group's own, which may be created only for the first letter.
+	TopicMayBeMissing bool
 
 	// A partition with letters whose records are gone stays unchanged, unless these two cover all of them.
 	// AppendMissing produces the letters' copies, with the client's partitioner. SkipMissing drops the rest.
@@ -131,7 +138,9 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 		return Result{}, err
 	}
 	queues := r.letters.sortedQueues()
-	err := r.rounds(ctx, slices.Clone(queues))
+	reachable := slices.DeleteFunc(slices.Clone(queues), func(q *queue) bool { return q.err != nil })
+	err := r.rounds(ctx, reachable)
+	var leaderless error
 	result := Result{r.Group, r.DeadLetterTopic, r.Execute, []Partition{}, r.letters.foreign}
 	for _, q := range queues {
 		q.settle(false)
@@ -139,17 +148,24 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 			result.Partitions = append(result.Partitions, p)
 		}
 		fails := r.Execute || !needsConsent(q.err)
-		if err == nil && q.err != nil && fails {
-			err = fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
+		if q.err == nil || !fails {
+			continue
+		}
+		named := fmt.Errorf("%s/%d: %w", q.topic, q.index, q.err)
+		if errors.Is(q.err, ErrNoLeader) {
+			leaderless = cmp.Or(leaderless, named)
+		} else {
+			err = cmp.Or(err, named)
 		}
 	}
-	return result, err
+	return result, cmp.Or(err, leaderless)
 }
 
 func (r *run) findTopic(ctx context.Context) error {
 	if r.DeadLetterTopic != "" || r.OnlyDropped {
 		return nil
 	}
+	r.TopicMayBeMissing = true
 	err := retry(ctx, r.Timeout, func(ctx context.Context) error {
 		c := clientutil.GroupConfigs(ctx, r.client, []string{r.Group})[r.Group]
 		r.DeadLetterTopic = strings.TrimSpace(c.Effective[config.DeadLetterTopic])

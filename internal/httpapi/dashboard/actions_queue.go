@@ -21,24 +21,38 @@ const maxLetters = 100_000
 
 // previewRedrive reads a whole dead-letter topic, with the node's rights.
 func (k *kafkaSide) previewRedrive(ctx context.Context, opts redrive.Options) (redrive.Result, error) {
-	if opts.OnlyDropped {
-		return redrive.Run(ctx, k.client, opts)
+	if !opts.OnlyDropped {
+		if err := k.checkLetterCount(ctx, opts); err != nil {
+			return redrive.Result{}, err
+		}
 	}
+	result, err := redrive.Run(ctx, k.client, opts)
+	if errors.Is(err, redrive.ErrNoLeader) {
+		return result, nil // which names those partitions
+	}
+	return result, err
+}
+
+// checkLetterCount refuses a dead-letter topic that is too large for the console.
+func (k *kafkaSide) checkLetterCount(ctx context.Context, opts redrive.Options) error {
 	t, err := k.offsets(ctx, opts.DeadLetterTopic)
+	if opts.TopicMayBeMissing && errors.As(err, new(unknownError)) {
+		return nil
+	}
 	if err != nil {
-		return redrive.Result{}, err
+		return err
 	}
 	var records int64
 	for i, end := range t.End {
 		if end == nil || t.Start[i] == nil {
-			return redrive.Result{}, errors.New("a partition of the dead-letter topic has no leader")
+			return errors.New("a partition of the dead-letter topic has no leader")
 		}
 		records += *end - *t.Start[i]
 	}
 	if records > maxLetters || t.Cut != "" {
-		return redrive.Result{}, badRequest{fmt.Errorf("the dead-letter topic has more than %d records: use raftsman group redrive", maxLetters)}
+		return badRequest{fmt.Errorf("the dead-letter topic has more than %d records: use raftsman group redrive", maxLetters)}
 	}
-	return redrive.Run(ctx, k.client, opts)
+	return nil
 }
 
 // letters keeps the topics that the viewer may describe.
@@ -68,7 +82,7 @@ func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error
 	}
 	opts := redrive.Options{
 		Group: in.Group, DeadLetterTopic: in.DeadLetterTopic, OnlyDropped: in.DeadLetterTopic == "",
-		SkipMissing: in.SkipMissing, Topics: make(map[string][]int32),
+		TopicMayBeMissing: true, SkipMissing: in.SkipMissing, Topics: make(map[string][]int32),
 	}
 	denied := c.authorize(auth.Read, auth.Group(in.Group))
 	if !opts.OnlyDropped {
@@ -103,7 +117,8 @@ func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error
 	for _, p := range result.Partitions {
 		jobs, skipped = jobs+p.Redriven, skipped+p.Skipped
 	}
-	if redrive.Refused(c.audit(auth.Group(in.Group), fmt.Sprintf("redrive records=%d skipped=%d", jobs, skipped), err)) {
+	audited := c.audit(auth.Group(in.Group), fmt.Sprintf("redrive records=%d skipped=%d", jobs, skipped), err)
+	if redrive.Refused(audited) || errors.Is(audited, redrive.ErrNoLeader) {
 		err = nil // the result names those partitions
 	}
 	return result, err

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -51,13 +53,76 @@ func AddShareReports(ctx context.Context, client kmsg.Requestor, group string, p
 	}
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
-			var r share.Report
-			b, _ := tagValue(&p.UnknownTags, tagShareReport)
-			if i, found := slices.BinarySearchFunc(positions, Position{Topic: t.Topic, Partition: p.Partition}, Position.compare); found && json.Unmarshal(b, &r) == nil {
-				positions[i].Queue = &r
+			i, found := slices.BinarySearchFunc(positions, Position{Topic: t.Topic, Partition: p.Partition}, Position.compare)
+			if found {
+				positions[i].Queue = reportOf(&p)
 			}
 		}
 	}
+}
+
+// A ShareReport is what a partition's leader says about a share group.
+type ShareReport struct {
+	Topic     string
+	Partition int32
+	Report    *share.Report // nil after an error, or if the leader or the coordinator is too old
+	Err       error
+}
+
+// patientDescribe outlasts the coordinator's wait for a partition without a leader, whatever the client's timeout.
+type patientDescribe struct {
+	*kmsg.DescribeShareGroupOffsetsRequest
+}
+
+// Timeout and SetTimeout implement kmsg.TimeoutRequest.
+func (patientDescribe) Timeout() int32   { return 5000 }
+func (patientDescribe) SetTimeout(int32) {}
+
+// ShareReports covers those of some partitions in which a group has, or may have, state. No topics mean all.
+// A partition without a leader delays the response by seconds, and fails alone.
+func ShareReports(ctx context.Context, client *kgo.Client, group string, topics map[string][]int32) ([]ShareReport, error) {
+	asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group}
+	asked.UnknownTags.Set(tagShareReport, nil)
+	for topic, partitions := range topics {
+		asked.Topics = append(asked.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: topic, Partitions: partitions})
+	}
+	coordinator := kadm.NewClient(client).FindGroupCoordinators(ctx, group)[group]
+	if coordinator.Err != nil {
+		return nil, coordinator.Err
+	}
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{asked}}
+	resp, err := client.Broker(int(coordinator.NodeID)).Request(ctx, patientDescribe{req})
+	if lacksAPI(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var all []ShareReport
+	for _, g := range resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+		if err := Code(g.ErrorCode, g.ErrorMessage); err != nil {
+			return nil, err
+		}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				one := ShareReport{Topic: t.Topic, Partition: p.Partition, Report: reportOf(&p), Err: Code(p.ErrorCode, p.ErrorMessage)}
+				if one.Report != nil || one.Err != nil || p.StartOffset >= 0 {
+					all = append(all, one)
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// reportOf returns the value of SetShareReport.
+func reportOf(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) *share.Report {
+	encoded, _ := tagValue(&p.UnknownTags, tagShareReport)
+	report := new(share.Report)
+	if json.Unmarshal(encoded, report) != nil {
+		return nil
+	}
+	return report
 }
 
 // QueueTotals add up the reports of a share group's partitions.

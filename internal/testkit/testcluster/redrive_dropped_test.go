@@ -66,12 +66,31 @@ func TestRedriveOfDroppedJobs(t *testing.T) {
 
 	// Jobs that were dropped earlier return together with the letters.
 	q = q.letterQueue("jobs", false)
+	q.redrives("", 0, "jobs 0 0 2 0 0 0 0 0 0 2") // the dead-letter topic does not exist yet
+	q.redrives("--dead-letter-topic misspelt", exitcode.Failed, "does not exist")
 	q.createDestination(1)
 	q.write("jobs", 2)
 	q.delivers(func(r *kgo.Record) bool { return r.Offset == 5 }, 4, 5)
 	q.redrives("--execute", 0, "jobs 0 1 3 0 0 0 0 0 0 2")
 	q.delivers(nil, 1, 3, 5)
 	q.redrives("--execute", 0, "has no letters")
+}
+
+func TestRedriveWithAPartitionDown(t *testing.T) {
+	t.Parallel()
+	q := startLetterCluster(t).filledLetterQueue("jobs", 1, 4, false).withoutLetters()
+	q.fail(kgo.AckReject)
+	q.awaitRedrivable(4)
+	_, err := q.admin.CreateTopic(t.Context(), 1, 1, nil, "solo")
+	mustSucceed(t, err)
+	testwait.For(t, "the group's start in the second topic", func() error {
+		return clientutil.SetShareOffsets(t.Context(), q.client, q.name, kadm.Offsets{"solo": {0: {Topic: "solo"}}})
+	})
+	q.Stop(q.assignment("solo", 0).Replicas[0].Node)
+
+	q.redrives("--topic jobs", 0, "jobs 0 4 4 0")
+	q.redrives("--execute", exitcode.Failed, "jobs 0 4 4 0", "solo/0: the partition's leader")
+	q.redrives("--topic jobs", 0, "no dropped jobs")
 }
 
 func TestRedriveOfMoreJobsThanAreListed(t *testing.T) {
