@@ -154,6 +154,9 @@ func topicLosses(topic string, before, after effective) []Loss {
 	return all
 }
 
+// untilExpiry says when a dropped job is lost.
+const untilExpiry = ", and a redrive cannot return them once their records expire"
+
 func groupLosses(group string, before, after effective) (all []Loss) {
 	from, to := before.brokers.ShareSettings(before.own), after.brokers.ShareSettings(after.own)
 	add := func(kind Kind, effect, setting, from, to string) {
@@ -161,11 +164,12 @@ func groupLosses(group string, before, after effective) (all []Loss) {
 	}
 	switch {
 	case from.DeadLetterTopic != "" && to.DeadLetterTopic == "":
-		add(DeadLetters, "may drop rejected and failing jobs, also those that wait to become dead letters", config.DeadLetterTopic, from.DeadLetterTopic, "")
+		add(DeadLetters, "may drop rejected and failing jobs, also those that wait to become dead letters"+untilExpiry,
+			config.DeadLetterTopic, from.DeadLetterTopic, "")
 	case from.DeadLetterTopic != "" && from.CopyRecords && !to.CopyRecords:
 		add(DeadLetters, "may lose the keys and values of dead letters", config.DeadLetterCopy, "true", "false")
 	case to.DeadLetterTopic == "" && to.DeliveryLimit < from.DeliveryLimit:
-		add(Jobs, "may drop failing jobs sooner", config.ShareDeliveryLimit, strconv.Itoa(int(from.DeliveryLimit)), strconv.Itoa(int(to.DeliveryLimit)))
+		add(Jobs, "may drop failing jobs sooner"+untilExpiry, config.ShareDeliveryLimit, strconv.Itoa(int(from.DeliveryLimit)), strconv.Itoa(int(to.DeliveryLimit)))
 	}
 	if !to.Earliest && (from.Earliest || to.ResetAge < from.ResetAge) {
 		add(Jobs, "may skip the jobs that a topic has before the group first reads it", config.ShareOffsetReset,

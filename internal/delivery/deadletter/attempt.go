@@ -148,8 +148,9 @@ func (w *Writer) discard(ctx context.Context, o origin, epoch int32, g *share.Gr
 		return err
 	}
 	w.metrics.discarded.Add(float64(count(ranges)))
-	w.opts.Logger.Warn("discarded dead letters, because their group has no dead-letter topic",
-		"group", o.group, "topic", o.p.Topic(), "partition", o.p.Identity().Index, "first_offset", ranges[0].First, "letters", count(ranges))
+	w.opts.Logger.Warn("dropped jobs that waited to become dead letters, because their group has no dead-letter topic",
+		"group", o.group, "topic", o.p.Topic(), "partition", o.p.Identity().Index, "first_offset", ranges[0].First, "letters", count(ranges),
+		"do", "run raftsman group redrive before their records expire")
 	return nil
 }
 

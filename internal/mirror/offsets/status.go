@@ -130,7 +130,7 @@ func explain(code int16) string {
 	case kerr.GroupMaxSizeReached.Code:
 		return "this cluster has no room for another share group: delete unused groups"
 	case kerr.PolicyViolation.Code:
-		return "its start offsets cannot be lowered while dead letters wait here: give it a writable dead-letter topic here, or set that to \"\", which discards them"
+		return "its start offsets cannot be lowered while dead letters wait here: give it a writable dead-letter topic here, or set that to \"\", which makes them dropped jobs"
 	case kerr.InvalidGroupID.Code:
 		return "its name is too long for this cluster"
 	}
