@@ -54,7 +54,7 @@ func TestTransactionCommands(t *testing.T) {
 	expect(0, "consume orders --until 3", "committed")
 	expect(0, "consume orders --group g --max 1", "committed")
 	expect(0, "group config set q share.auto.offset.reset=earliest", "")
-	out := expectCommand(t, "consume orders --share-group q --timeout 3s", exitcode.Failed, "the transaction at offset 4")
+	out := expectCommand(t, "consume orders --share-group q --timeout 3s", exitcode.Failed, "txn list --open")
 	if out != "committed\n" {
 		t.Errorf("a share group's member prints %q", out)
 	}

@@ -21,6 +21,9 @@ type Fetch struct {
 	MaxBytes int
 	MinOne   bool      // at least one batch, however large
 	Arrived  time.Time // when the node received the request
+	// Committed makes this fetch read_committed, whatever the group's setting. The aborted records that it
+	// passes are finished for the whole group.
+	Committed bool
 	// Bell gets a value, without blocking, when another attempt may acquire more. Use one for a whole session.
 	Bell chan<- struct{}
 }
@@ -60,6 +63,7 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 		return Acquired{}, err
 	}
 	settings := s.opts.Settings(f.Group)
+	settings.Committed = settings.Committed || f.Committed
 	w.waiters.add(f.Bell) // before the state is read, so that no change is missed
 	m := member{f.Group, f.Member}
 	f.Overdue = s.claims.suspended(m)

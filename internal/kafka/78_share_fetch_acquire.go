@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -108,6 +109,7 @@ func (c *ShareCall) acquire() bool {
 	f := delivery.Fetch{Group: session.group, Arrived: c.arrived, Bell: session.bell, Request: share.Request{
 		Member: session.member, MaxRecords: int64(req.MaxRecords), BatchSize: int64(max(req.BatchSize, 0)), RecordLimit: req.ShareAcquireMode == acquireRecords,
 	}}
+	f.Committed = c.ClientID() == clientutil.CommittedShareClient
 	f.MaxBytes, f.MinOne = c.s.outgoing.grant(maxBytes)
 	first := session.first
 	for i := range session.order {

@@ -61,14 +61,17 @@ consumer group, commits what it has printed, and runs until it is interrupted. W
 or a file gets every byte.
 
 The command leaves out the records of aborted transactions. It stops before a partition's
-first open transaction, and says so. With --follow or a group it waits there.
+first open transaction, and says so. With --follow or a group it waits there. --offset -N
+counts offsets: aborted records, the marker that ends each transaction, and what compaction
+has removed count too, so it may print fewer than N records, or none.
 
 With --share-group the command takes records from a queue. It accepts each record after
 printing it, and releases those that it has not printed. The group's settings decide where
-it starts. It accepts aborted records unprinted. It waits for records indefinitely, unless you
-give --timeout. Use --max instead of piping to head: a record in a pipe counts as printed.
-Each release counts towards the delivery limit, so repeated failures to print discard
-records unless the group has a dead-letter topic.
+it starts. It waits for records indefinitely, unless you give --timeout. Use --max instead
+of piping to head: a record in a pipe counts as printed. Each release counts towards the
+delivery limit, so after repeated failures to print, records return only with raftsman
+group redrive. With Apache Kafka, only the group's share.isolation.level hides aborted
+records.
 
 Formats:
   value       the value and a newline
@@ -89,7 +92,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 		Example: `  raftsman consume orders
   raftsman consume orders --follow --offset end --print-key
   raftsman consume orders --partition 0,2 --offset 100 --max 10 --format json
-  raftsman consume orders --offset -5                         # the last 5 of each partition
+  raftsman consume orders --offset -5                         # the last 5 offsets of each partition
   raftsman consume orders --offset @-1h --until @-30m --value '/"total":[0-9]{4}/'
   raftsman consume orders --decode
   raftsman consume orders --group orders-billing

@@ -70,16 +70,7 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 	p := c.printing(cmd)
 	polling, endPolling := context.WithCancel(cmd.Context())
 	defer endPolling()
-	side, err := c.kafka.Connect(cmd) // it connects at the first transactional record
-	if err != nil {
-		return err
-	}
-	defer side.Close()
-	outcomes := &clientutil.Outcomes{Client: side}
 	m := &shareMember{topic: topic, endPolling: endPolling, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
-		if hidden, err := c.hides(cmd, outcomes, r); hidden || err != nil {
-			return false, err
-		}
 		enough, err := p.record(cmd.Context(), r)
 		if failed := p.out.Flush(); failed != nil {
 			err = fmt.Errorf("write: %w", failed)
@@ -91,6 +82,9 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		kgo.ConsumeTopics(topic), kgo.ShareGroup(c.shareGroup), kgo.WithHooks(m),
 		kgo.ShareAckCallback(m.acknowledged), kgo.FetchMaxWait(200 * time.Millisecond),
 	}
+	if c.committed() {
+		opts = append(opts, kgo.ClientID(clientutil.CommittedShareClient))
+	}
 	if c.max > 0 { // the nodes take turns, so an idle one must not wait long
 		opts = append(opts, kgo.MaxConcurrentFetches(1), kgo.FetchMaxWait(25*time.Millisecond),
 			kgo.ShareMaxRecords(int32(min(c.max, shareFetchRecords))), kgo.ShareMaxRecordsStrict())
@@ -101,25 +95,6 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		err = m.run(polling)
 	}
 	return cmp.Or(err, p.end())
-}
-
-// hides reports whether a record was aborted, and is not to be printed. By default a share group delivers those
-// too, and the records of open transactions, for whose end this waits.
-func (c *ConsumeFlags) hides(cmd *cobra.Command, outcomes *clientutil.Outcomes, r *kgo.Record) (bool, error) {
-	if !c.committed() || !r.Attrs.IsTransactional() {
-		return false, nil
-	}
-	ctx := cmd.Context()
-	if timeout := c.shareTimeout(cmd); timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
-	aborted, err := outcomes.Aborted(ctx, r)
-	if err != nil {
-		return false, fmt.Errorf("wait for the end of the transaction at offset %d of partition %d (raftsman txn list --open): %w", r.Offset, r.Partition, err)
-	}
-	return aborted, nil
 }
 
 // shareTimeout is how long a share group's member waits for a record; 0 is no limit.
@@ -179,7 +154,8 @@ func (m *shareMember) run(ctx context.Context) (err error) {
 		cancel()
 		m.mu.Lock()
 		if !m.busy && ctx.Err() == nil && errors.Is(wait.Err(), context.DeadlineExceeded) {
-			err = cmp.Or(err, fmt.Errorf("no record within --timeout %s; raftsman group describe shows whether any are left", m.timeout))
+			err = cmp.Or(err, fmt.Errorf("no record within --timeout %s; raftsman group describe shows whether any are left, "+
+				"and raftsman txn list --open whether a transaction holds them back", m.timeout))
 		}
 		stopped = m.stopped || err != nil || ctx.Err() != nil
 		m.busy, m.stopped, err = false, stopped, cmp.Or(m.err, err)

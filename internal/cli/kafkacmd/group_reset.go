@@ -37,7 +37,7 @@ func newGroupReset() *cobra.Command {
 		Use:   "reset NAME --to WHERE",
 		Short: "Reset a group's committed offsets",
 		Long: `Resets the committed offsets of a group without members: to the start or the end of each
-partition, to an offset, to the last N records, or to the first record at or after a time.
+partition, to an offset, to the last N offsets, or to the first record at or after a time.
 It only shows the changes unless you give --execute. Without --topic it applies to every
 partition that the group has an offset for. An offset outside a partition's range is
 moved to its start or end.

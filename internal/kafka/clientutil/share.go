@@ -15,6 +15,11 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
+// CommittedShareClient is the client id of a share group's member that leaders serve as if its group had
+// share.isolation.level=read_committed. A tagged field cannot ask for that, because franz-go builds its own
+// ShareFetch requests. Gateways pass the id on. Other brokers follow the group's setting.
+const CommittedShareClient = "raftsman-cli-committed"
+
 // groupsAtOnce bounds a request.
 const groupsAtOnce = 200
 

@@ -16,7 +16,7 @@ import (
 // Where is a place in each partition of a topic.
 type Where struct {
 	Kind   whereKind
-	Offset int64 // ToOffset; ToTail: how many records before the end
+	Offset int64 // ToOffset; ToTail: how many offsets before the end
 	Millis int64 // ToTime
 }
 
@@ -32,7 +32,7 @@ const (
 )
 
 // WhereHelp says what ParseWhere takes.
-const WhereHelp = "start, end, an offset, -N for the last N records of each partition, or @TIME: @2026-11-21T08:00:00Z, @2026-11-21, @-15m, @-7d, @MILLISECONDS"
+const WhereHelp = "start, end, an offset, -N for the last N offsets of each partition, or @TIME: @2026-11-21T08:00:00Z, @2026-11-21, @-15m, @-7d, @MILLISECONDS"
 
 // ParseWhere reads the value of a flag; now is what @-15m counts from.
 func ParseWhere(flag, text string, now time.Time) (Where, error) {
