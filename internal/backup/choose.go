@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Wanted is what somebody who names no backup is about to restore.
@@ -66,7 +67,7 @@ func Choose(ctx context.Context, place Place, want Wanted) (id string, err error
 }
 
 // Latest returns the id of the newest complete backup of each cluster and kind, newest first.
-// It skips manifests that cannot be read.
+// It skips those that a later one of them covers, and manifests that cannot be read.
 func Latest(ctx context.Context, place Place) (ids []string, err error) {
 	all, err := Describe(ctx, place)
 	var complete []*Manifest
@@ -75,10 +76,39 @@ func Latest(ctx context.Context, place Place) (ids []string, err error) {
 			complete = append(complete, l.Manifest)
 		}
 	}
-	for _, m := range firstOfEachSeries(complete) {
-		ids = append(ids, m.ID)
+	return uncovered(complete), err
+}
+
+// uncovered is Latest for backups that are sorted newest first.
+func uncovered(backups []*Manifest) (ids []string) {
+	latest := firstOfEachSeries(backups)
+	for i, m := range latest {
+		if !slices.ContainsFunc(latest[:i], m.coveredBy) {
+			ids = append(ids, m.ID)
+		}
 	}
-	return ids, err
+	return ids
+}
+
+// coveredBy reports whether a later backup is whole, and has a newer state of all that m was to have.
+func (m *Manifest) coveredBy(later *Manifest) bool {
+	fewerTopics := len(m.Selection) == 0 && len(later.Selection) > 0
+	lacksGroups := !m.NoGroups && later.NoGroups
+	lacksSecurity := m.Security != nil && later.Security == nil
+	if !later.Whole() || later.ClusterID != m.ClusterID || fewerTopics || lacksGroups || lacksSecurity {
+		return false
+	}
+	for _, name := range m.LeftOut {
+		if !anySelects(later.Selection, name) {
+			return false
+		}
+	}
+	for _, t := range m.Topics {
+		if _, has := later.topic(t.ID); !has {
+			return false
+		}
+	}
+	return true
 }
 
 // series is the same for backups that replace each other: those of one cluster and kind.
@@ -106,12 +136,67 @@ func (w Wanted) doubts(newest *Manifest, older []*Manifest) (doubts []string) {
 			doubts = append(doubts, fmt.Sprintf("--id %s is older, and whole", older[i].ID))
 		}
 	}
-	for _, other := range firstOfEachSeries(older) {
-		if advantage := w.advantage(other, newest); advantage != "" {
+	latest := firstOfEachSeries(older)
+	vanished := w.vanished(newest, older)
+	for _, other := range older {
+		var advantage string
+		if slices.Contains(latest, other) {
+			advantage = w.advantage(other, newest)
+		}
+		if topics := vanished[other.ID]; advantage == "" && len(topics) > 0 {
+			advantage = "has records of " + someOf(topics) + " from before a trim or a deletion"
+		}
+		if advantage != "" {
 			doubts = append(doubts, fmt.Sprintf("--id %s %s", other.ID, advantage))
 		}
 	}
 	return doubts
+}
+
+// vanished finds the wanted topics that were emptied, deleted or replaced before the newest backup. It returns them
+// by the id of the last backup that has their records.
+func (w Wanted) vanished(newest *Manifest, older []*Manifest) map[string][]string {
+	if w.Security {
+		return nil
+	}
+	current := make(map[string]Topic)
+	for _, t := range newest.Topics {
+		current[t.Name] = t
+	}
+	missesDeleted := len(w.Topics) > 0 || len(current) == 0
+	vanished := make(map[string][]string)
+	judged := make(map[string]bool) // by topic id
+	for i, m := range older {
+		for _, t := range m.Topics {
+			if m.ClusterID != newest.ClusterID || judged[t.ID] || !t.hasRecords() || !anySelects(w.Topics, t.Name) {
+				continue
+			}
+			judged[t.ID] = true
+			now, present := current[t.Name]
+			deleted := !present && missesDeleted
+			replaced := present && now.ID != t.ID
+			emptied := present && !now.hasRecords() && !t.expiredBy(newest.Created, older[i:])
+			if deleted || replaced || emptied {
+				vanished[m.ID] = append(vanished[m.ID], t.Name)
+			}
+		}
+	}
+	return vanished
+}
+
+func (t Topic) hasRecords() bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Start < p.End })
+}
+
+// expiredBy reports whether retention explains that the topic is empty at some time: a backup that is older
+// than the retention by then had all of its records already.
+func (t Topic) expiredBy(at time.Time, backups []*Manifest) bool {
+	retention := retentionMillis(t.settings())
+	sameEnd := func(a, b Partition) bool { return a.End == b.End }
+	return retention >= 0 && slices.ContainsFunc(backups, func(m *Manifest) bool {
+		then, _ := m.topic(t.ID)
+		return at.Sub(m.Created).Milliseconds() >= retention && slices.EqualFunc(then.Partitions, t.Partitions, sameEnd)
+	})
 }
 
 // lackingIn returns the wanted topics of which a backup is known to lack records.

@@ -74,6 +74,8 @@ type Topic struct {
 	ReplicationFactor int16             `json:"replication_factor"`
 	Config            map[string]string `json:"config,omitempty"` // see changed
 	Partitions        []Partition       `json:"partitions"`       // by number, from 0
+	// Inherited has the retention that the cluster had set for all topics. It is not restored. Older releases ignore it.
+	Inherited map[string]string `json:"inherited,omitempty"`
 	// Provisional says that nobody chose ReplicationFactor, so a restore takes the cluster's default. Older releases ignore it.
 	Provisional bool `json:"provisional,omitempty"`
 	// Mirrored says that the topic was being copied from another cluster. It is restored as a plain one.

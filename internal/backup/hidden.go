@@ -11,6 +11,10 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
+// errHiddenGroup refuses a backup of everything by a user whom a deny ACL keeps from a group.
+var errHiddenGroup = errors.New("a deny ACL hides a group from this user, so the backup would lack its offsets: " +
+	"see raftsman acl list, or name the topics to back up, such as '*', to take the groups that the user sees")
+
 // checkHidden finds out whether ACLs may hide topics or groups, which listings leave out without
 // an error. A backup of everything is then refused, and one of chosen topics gets a note.
 func (c *creator) checkHidden(ctx context.Context) error {

@@ -226,6 +226,7 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 			return fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
+		topics[i].Inherited = inheritedRetention(rc)
 		// A move adds replicas. A factor that the cluster cannot place would stop a restore.
 		if factor, known := factors[t.Name]; known {
 			topics[i].ReplicationFactor = min(int16(factor.Replicas), t.ReplicationFactor)
@@ -299,6 +300,7 @@ func (c *creator) groups(ctx context.Context, m *Manifest) error {
 // node lists its own groups, so some may be left out if a coordinator changes meanwhile.
 func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coordinators map[topicPartition]leadership, err error) {
 	until := time.Now().Add(c.opts.LeaderWait)
+	var hidden bool
 	err = retry(ctx, func() error {
 		before, err := c.src.leaderships(ctx, offsetsTopic)
 		if err != nil {
@@ -311,7 +313,7 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 		if leaderless && time.Now().Before(until) {
 			return kerr.CoordinatorNotAvailable
 		}
-		listed, err = clientutil.ListGroups(ctx, c.src.client)
+		listed, hidden, err = clientutil.ListVisibleGroups(ctx, c.src.client)
 		expected := leaderless && errors.Is(err, kerr.CoordinatorNotAvailable) // the caller reports those partitions
 		if err != nil && !expected {
 			return err
@@ -322,6 +324,9 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 		}
 		return err
 	})
+	if err == nil && hidden && len(c.opts.Topics) == 0 {
+		err = errHiddenGroup
+	}
 	return listed, coordinators, err
 }
 

@@ -57,7 +57,7 @@ func TestBackupWhileRestoring(t *testing.T) {
 		_, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Topics: []string{"orders"}, Rename: map[string]string{"orders": "again"}})
 		return err
 	}
-	place.setFail(fails(1)) // when the partition is closed
+	place.setFail(fails(3)) // after the check for losses, when the partition is closed
 	if err := restore(); !errors.Is(err, errInterrupted) {
 		t.Fatal(err)
 	}

@@ -33,6 +33,8 @@ type RestoreOptions struct {
 	NoGroups bool
 	// OverwriteGroups replaces offsets that a group has committed already.
 	OverwriteGroups bool
+	// AcceptLoss restores records although the topics' settings delete them at once.
+	AcceptLoss bool
 	Work
 }
 
@@ -66,11 +68,17 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err := r.checkGroups(ctx, groups); err != nil {
 		return done, err
 	}
+	if err := r.checkLosses(ctx); err != nil {
+		return done, err
+	}
 	// Before there are topics: an empty one would be backed up as it is if a node is down.
 	if err := r.target.raiseProducerIDs(ctx, nodes, r.producerFloor()); err != nil {
 		return done, err
 	}
 	if err := r.makeTopics(ctx); err != nil {
+		return done, err
+	}
+	if err := r.checkOvertaken(ctx); err != nil {
 		return done, err
 	}
 	r.checkSelection()
@@ -174,6 +182,8 @@ type chosen struct {
 	untiered bool // the cluster has refused its tiered storage
 	// unprotected is set if the cluster cannot protect a topic against deletion.
 	unprotected bool
+	// absent is set from when checkLosses misses the topic until the restore has created it.
+	absent bool
 }
 
 func (r *restorer) choose() (all []chosen, err error) {
@@ -340,6 +350,9 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %s: %w", t.into, err)
 		}
+		if err == nil {
+			r.topics[i].absent = false
+		}
 	}
 	if len(same) > 0 {
 		r.opts.Note(fmt.Sprintf("these topics still exist and keep their newer records: %s; to get the backed-up state, use --rename or delete them first", strings.Join(same, ", ")))
@@ -382,26 +395,18 @@ func (r *restorer) config(t chosen) map[string]string {
 }
 
 // compareConfigs says where a topic that was there, and is being filled, has other settings:
-// a client that looked for it may have made it, and retention by default deletes what is
-// restored. It also finds out whether a topic is tiered.
+// a client that looked for it may have made it. It also finds out whether a topic is tiered.
 func (r *restorer) compareConfigs(ctx context.Context) error {
 	for _, t := range r.topics {
 		if _, ok := r.next(t, 0); !ok {
 			continue
 		}
-		var have kadm.ResourceConfig
-		err := retry(ctx, func() error {
-			configs, err := r.src.adm.DescribeTopicConfigs(ctx, t.into)
-			if err == nil {
-				have, err = configs.On(t.into, nil)
-			}
-			return errors.Join(err, have.Err)
-		})
+		have, err := r.describeTopic(ctx, t.into)
 		if err != nil {
-			return fmt.Errorf("get the configuration of topic %s: %w", t.into, err)
+			return err
 		}
 		want, other := r.config(t), []string(nil)
-		for _, c := range have.Configs {
+		for _, c := range have {
 			if c.Key == config.RemoteStorage && config.Bool(c.MaybeValue()) {
 				r.target.tiered = true
 			}
@@ -416,6 +421,21 @@ func (r *restorer) compareConfigs(ctx context.Context) error {
 	return nil
 }
 
+func (r *restorer) describeTopic(ctx context.Context, name string) ([]kadm.Config, error) {
+	var have kadm.ResourceConfig
+	err := retry(ctx, func() error {
+		configs, err := r.src.adm.DescribeTopicConfigs(ctx, name)
+		if err == nil {
+			have, err = configs.On(name, nil)
+		}
+		return errors.Join(err, have.Err)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("get the configuration of topic %s: %w", name, err)
+	}
+	return have.Configs, nil
+}
+
 // producerFloor is above all producer ids of the backup.
 func (r *restorer) producerFloor() (floor int64) {
 	for _, t := range r.topics {
@@ -428,9 +448,13 @@ func (r *restorer) producerFloor() (floor int64) {
 
 // each does something for all partitions, some at a time.
 func (r *restorer) each(ctx context.Context, do func(context.Context, chosen, int32) error) error {
+	return r.eachOf(ctx, r.topics, do)
+}
+
+func (r *restorer) eachOf(ctx context.Context, topics []chosen, do func(context.Context, chosen, int32) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(r.opts.Concurrency)
-	for _, t := range r.topics {
+	for _, t := range topics {
 		for i := range t.Partitions {
 			group.Go(func() error {
 				if err := do(ctx, t, int32(i)); err != nil {

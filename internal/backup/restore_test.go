@@ -129,7 +129,7 @@ func TestRestoreOfAnotherBackup(t *testing.T) {
 		_, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Rename: map[string]string{"orders": "again"}})
 		return err
 	}
-	place.setFail(fails(1)) // when the partition is closed
+	place.setFail(fails(3)) // after the check for losses, when the partition is closed
 	if err := restore(made[0]); !errors.Is(err, errInterrupted) {
 		t.Fatal(err)
 	}

@@ -129,6 +129,10 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "backup create {out}/backup *"+asSaver, "complete 1 1 1")
 	expect(0, "", "acl delete --yes --topic secrets", "deny")
 	expect(0, "", "topic delete --yes secrets", "deleted")
+	expect(0, "", "acl create --deny User:saver --group billing --operation all", "deny")
+	expect(exitcode.Failed, "", "backup create {out}/backup"+asSaver, "a deny ACL hides a group")
+	expect(0, "", "backup create {out}/backup *"+asSaver, "complete 1 1 0")
+	expect(0, "", "acl delete --yes --deny User:saver", "deny")
 
 	expect(exitcode.Refused, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
 	expect(exitcode.Refused, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")

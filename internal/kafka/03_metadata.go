@@ -69,7 +69,7 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 			if x.seesTopic(t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(t, live))
 			} else if !t.Internal {
-				clientutil.TellHidden(req, resp)
+				clientutil.TellHidden(&req.UnknownTags, &resp.UnknownTags)
 			}
 		}
 		return resp

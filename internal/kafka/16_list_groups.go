@@ -30,8 +30,13 @@ func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGrou
 		if err != nil {
 			s.partitionFailed(x, "", err)
 		}
+		resp := kmsg.NewPtrListGroupsResponse()
+		all := len(groups)
 		if !x.sees(x.api.rule.cluster, auth.Cluster()) {
 			groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return !x.sees(x.api.rule.group, auth.Group(g.Group)) })
+		}
+		if len(groups) < all {
+			clientutil.TellHidden(&req.UnknownTags, &resp.UnknownTags)
 		}
 		if wanted, only := clientutil.WantsProgress(req); wanted && s.opts.Progress != nil {
 			groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return only != nil && g.Group != *only })
@@ -41,7 +46,6 @@ func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGrou
 				}
 			}
 		}
-		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode, resp.Groups = codeOf(err), groups
 		covered.Tell(&req.UnknownTags, &resp.UnknownTags)
 		x.reply(resp)

@@ -38,9 +38,14 @@ original offsets, and commits the group offsets. Each object is verified before 
 corrupt one stops the restore. Existing topics must be empty. Producers can write once everything is
 restored. To resume an interrupted or refused restore, repeat it with the --id that it printed.
 
-Without --id it takes the newest backup. It exits with 3, and names the ids to choose from, if that
-backup lacks records, if an older one has other topics or higher offsets, or if PLACE also has backups
-of another cluster.
+It restores nothing, and exits with 3, in these cases:
+  - Without --id, the newest backup may be the wrong one: it lacks records, or an older one has other
+    topics, higher offsets, records of a topic that was emptied or replaced since, the group offsets
+    or atomic transactions, or is of another cluster. The command names the ids to choose from.
+  - A topic's retention or compaction would delete restored records at once. Records that had expired
+    before the backup do not count. Nor do those that have expired since, if the backup is younger
+    than a quarter of the retention and others stay. Change the setting, or give --accept-loss.
+  - A group has other offsets or settings here. Give --overwrite-groups or --no-groups.
 
 Transactions that were open at the time of the backup are aborted. The command warns if it may
 restore a part of a transaction.
@@ -97,7 +102,7 @@ docs/operations/backup.md`,
 			if err != nil && cmd.Context().Err() != nil {
 				return fmt.Errorf("interrupted; run the same command with --id %s to resume (%w)", m.ID, err)
 			}
-			if errors.Is(err, backup.ErrGroupDiffers) {
+			if errors.Is(err, backup.ErrGroupDiffers) || errors.As(err, new(*backup.LossError)) {
 				return exitcode.With(exitcode.Refused, err)
 			}
 			if err != nil {
@@ -128,6 +133,7 @@ docs/operations/backup.md`,
 	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup, or the default if nobody chose it")
 	f.BoolVar(&opts.NoGroups, "no-groups", false, "do not restore group offsets")
 	f.BoolVar(&opts.OverwriteGroups, "overwrite-groups", false, "replace offsets that groups have committed in this cluster")
+	f.BoolVar(&opts.AcceptLoss, "accept-loss", false, "restore although retention or compaction deletes restored records at once")
 	kafka.Bind(cmd)
 	to.Bind(cmd)
 	place.bind(cmd)

@@ -62,12 +62,12 @@ Exit codes: 0 intact; 3 corrupt, or it lacks records; 1 the backup could not be 
 			case slices.ContainsFunc(all, func(v backupVerdict) bool { return len(v.Damage) > 0 }):
 				return exitcode.With(exitcode.Refused, nil)
 			case !acceptLoss && slices.ContainsFunc(all, func(v backupVerdict) bool { return v.partial }):
-				return exitcode.With(exitcode.Refused, errors.New("nothing is corrupt, but a backup lacks records; --accept-loss lets that succeed"))
+				return exitcode.With(exitcode.Refused, errors.New("nothing is corrupt, but a backup lacks records: make a new backup of its topics, or give --accept-loss"))
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "backup to verify (default: the newest complete one of each cluster and selection of topics)")
+	cmd.Flags().StringVar(&id, "id", "", "backup to verify (default: the newest complete one of each cluster and selection of topics, unless a later one covers it)")
 	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "exit with 0 although an intact backup lacks records")
 	place.bind(cmd)
 	work.bind(cmd)

@@ -32,18 +32,26 @@ func ListGroups(ctx context.Context, client *kgo.Client, states ...string) (kadm
 }
 
 func listGroups(ctx context.Context, client *kgo.Client, req *kmsg.ListGroupsRequest) (kadm.ListedGroups, error) {
+	shards, err := askForGroups(ctx, client, req)
+	return groupsIn(shards), err
+}
+
+func askForGroups(ctx context.Context, client *kgo.Client, req *kmsg.ListGroupsRequest) ([]kgo.ResponseShard, error) {
 	AskForCoverage(&req.UnknownTags)
-	shards, err := listWhole(ctx, client, req, func(resp kmsg.Response, tally *Tally) {
+	return listWhole(ctx, client, req, func(resp kmsg.Response, tally *Tally) {
 		r := resp.(*kmsg.ListGroupsResponse)
 		tally.Add(r.ErrorCode, &r.UnknownTags)
 	})
+}
+
+func groupsIn(shards []kgo.ResponseShard) kadm.ListedGroups {
 	listed := kadm.ListedGroups{}
 	for _, shard := range shards {
 		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
 			listed[g.Group] = kadm.ListedGroup{Coordinator: shard.Meta.NodeID, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState}
 		}
 	}
-	return listed, err
+	return listed
 }
 
 // listTransactionalIDs returns the sorted ids of some producers in some states. nil is any.

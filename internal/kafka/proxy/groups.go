@@ -277,6 +277,7 @@ func (s *session) listGroups(call *kafka.Call, req *kmsg.ListGroupsRequest) {
 		}
 		one := r.(*kmsg.ListGroupsResponse)
 		tally.Add(one.ErrorCode, &one.UnknownTags)
+		clientutil.PassHidden(&one.UnknownTags, &resp.UnknownTags)
 		for _, g := range one.Groups {
 			if !seen[g.Group] {
 				seen[g.Group] = true

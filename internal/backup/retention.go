@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/record"
+)
+
+// inheritedRetention returns the limits that a topic has from its cluster, or nil.
+func inheritedRetention(rc kadm.ResourceConfig) (inherited map[string]string) {
+	for _, c := range rc.Configs {
+		isLimit := c.Key == "retention.ms" || c.Key == "retention.bytes"
+		ofCluster := c.Source != kmsg.ConfigSourceDynamicTopicConfig && c.Source != kmsg.ConfigSourceDefaultConfig
+		if !isLimit || !ofCluster || c.Value == nil {
+			continue
+		}
+		if inherited == nil {
+			inherited = make(map[string]string)
+		}
+		inherited[c.Key] = *c.Value
+	}
+	return inherited
+}
+
+// settings are those that were in effect, as far as the backup knows them.
+func (t Topic) settings() map[string]string {
+	settings := make(map[string]string)
+	maps.Copy(settings, t.Inherited)
+	maps.Copy(settings, t.Config)
+	return settings
+}
+
+// retentionMillis is the age at which a topic with these settings deletes records. It is negative if it does not.
+func retentionMillis(settings map[string]string) int64 {
+	var builtIn config.Brokers
+	policy, _ := builtIn.Topic(settings, "cleanup.policy")
+	if !slices.Contains(config.Items(policy.Value), "delete") {
+		return -1
+	}
+	retention, _ := builtIn.Topic(settings, "retention.ms")
+	return config.Number(retention.Value)
+}
+
+// A timeline finds offsets by time in a backed-up partition. It reads few of the objects, and none twice.
+type timeline struct {
+	part  *Part
+	read  func(context.Context, Object) ([]byte, error)
+	peaks map[int][]peak // by the index of the object
+}
+
+// A peak is a batch that is newer than all before it in its object.
+type peak struct{ offset, timestamp int64 }
+
+func (r *restorer) timeline(ctx context.Context, t Topic, index int32) (*timeline, error) {
+	part, err := readSummed(ctx, r.place, r.m.ID, t, index)
+	if err != nil {
+		return nil, r.findings.update(ctx, partFileName(r.m.ID, t.ID, index, t.Partitions[index].Part), err)
+	}
+	read := func(ctx context.Context, o Object) ([]byte, error) {
+		data, err := readObject(ctx, r.place, &r.opts.Work, part, o)
+		if err != nil {
+			return nil, r.findings.update(ctx, objectName(t.ID, index, o), err)
+		}
+		return data, nil
+	}
+	return &timeline{part: part, read: read, peaks: make(map[int][]peak)}, nil
+}
+
+// firstYounger returns the offset of the first batch that is younger than an age at some time. Retention stops
+// there. A negative age is no limit. If the timestamps are out of order, the result may be too high.
+func (l *timeline) firstYounger(ctx context.Context, millis int64, at time.Time) (offset int64, err error) {
+	if millis < 0 {
+		return l.part.Start, nil
+	}
+	offset = l.part.End
+	if millis == 0 {
+		return offset, nil
+	}
+	since := at.UnixMilli() - millis
+	hasYounger := func(object int) bool {
+		var peaks []peak
+		if err == nil {
+			peaks, err = l.peaksOf(ctx, object)
+		}
+		i := slices.IndexFunc(peaks, func(p peak) bool { return p.timestamp >= since })
+		if i >= 0 {
+			offset = min(offset, peaks[i].offset)
+		}
+		return i >= 0
+	}
+	if len(l.part.Objects) > 0 && !hasYounger(0) { // most often the first has
+		sort.Search(len(l.part.Objects), hasYounger)
+	}
+	return max(offset, l.part.Start), err
+}
+
+func (l *timeline) peaksOf(ctx context.Context, object int) ([]peak, error) {
+	peaks, known := l.peaks[object]
+	if known {
+		return peaks, nil
+	}
+	data, err := l.read(ctx, l.part.Objects[object])
+	if err != nil {
+		return nil, err
+	}
+	for len(data) > 0 {
+		var b record.Batch
+		b, data, err = record.NextBatch(data)
+		if err != nil {
+			return nil, err
+		}
+		if b.NumRecords() == 0 || b.LastOffset() < l.part.Start {
+			continue
+		}
+		timestamp := b.IndexTimestamp()
+		if timestamp < 0 { // its age counts from the restore
+			timestamp = math.MaxInt64
+		}
+		if len(peaks) == 0 || timestamp > peaks[len(peaks)-1].timestamp {
+			peaks = append(peaks, peak{b.BaseOffset(), timestamp})
+		}
+	}
+	l.peaks[object] = peaks
+	return peaks, nil
+}

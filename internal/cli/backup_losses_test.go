@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+)
+
+func TestRestoreIsRefusedIfItsRecordsWouldNotStay(t *testing.T) {
+	clitest.ClearEnv(t)
+	c := testcluster.Start(t, 1, nil)
+	t.Setenv("RAFTSMAN_BROKERS", c.Brokers()[0])
+	dir := t.TempDir()
+	expectLine(t, 0, "", "topic create ledger -c retention.ms=-1")
+	expectLine(t, 0, `{"key":"k","value":"old","timestamp":1000}`+"\n", "produce ledger --format json")
+	expectLine(t, 0, "", "backup create "+dir)
+	restoreAs := "backup restore " + dir + " --rename ledger="
+
+	expectLine(t, 0, "", "topic create there")
+	expectLine(t, exitcode.Refused, "", restoreAs+"there", "1 of 1 records", "raftsman topic config set there retention.ms=-1", "--accept-loss")
+	expectLine(t, 0, "", "topic config set there retention.ms=-1")
+	expectLine(t, 0, "", restoreAs+"there")
+
+	expectLine(t, exitcode.Refused, "", restoreAs+"new --config cleanup.policy=compact", "leave out --config cleanup.policy")
+	expectLine(t, 0, "", "cluster config set log.retention.bytes=1 --accept-loss")
+	expectLine(t, exitcode.Refused, "", restoreAs+"new", "give --config retention.bytes=-1")
+	expectLine(t, 0, "", restoreAs+"new --accept-loss", "topic new loses")
+}
