@@ -95,7 +95,8 @@ func (m *Manifest) coveredBy(later *Manifest) bool {
 	fewerTopics := len(m.Selection) == 0 && len(later.Selection) > 0
 	lacksGroups := !m.NoGroups && later.NoGroups
 	lacksSecurity := m.Security != nil && later.Security == nil
-	if !later.Whole() || later.ClusterID != m.ClusterID || fewerTopics || lacksGroups || lacksSecurity {
+	narrower := fewerTopics || lacksGroups || lacksSecurity
+	if !later.Whole() || later.ClusterID != m.ClusterID || narrower {
 		return false
 	}
 	for _, name := range m.LeftOut {
@@ -168,7 +169,8 @@ func (w Wanted) vanished(newest *Manifest, older []*Manifest) map[string][]strin
 	judged := make(map[string]bool) // by topic id
 	for i, m := range older {
 		for _, t := range m.Topics {
-			if m.ClusterID != newest.ClusterID || judged[t.ID] || !t.hasRecords() || !anySelects(w.Topics, t.Name) {
+			wanted := m.ClusterID == newest.ClusterID && anySelects(w.Topics, t.Name)
+			if !wanted || judged[t.ID] || !t.hasRecords() {
 				continue
 			}
 			judged[t.ID] = true
