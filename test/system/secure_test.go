@@ -22,12 +22,12 @@ func TestSecuredFromTheStart(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 4)
 	s.up(1, "--bootstrap", "--secure")
-	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.Node(1).Output())
+	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token-file \S+)`).FindStringSubmatch(s.Node(1).Output())
 	if printed == nil {
 		t.Fatal("the first node does not print how to add another")
 	}
 	join := strings.Fields(printed[1])
-	s.refusesBadTokens(2, join[3])
+	s.refusesBadTokens(2, strings.TrimSpace(readText(t, join[3])))
 	s.up(2, join...)
 	s.up(3, "--join", s.HTTP[1], "--join-token-file", s.data(1, "client", enroll.TokenFile))
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)

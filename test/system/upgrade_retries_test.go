@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/delivery/redrive"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -47,6 +48,9 @@ func (u *upgrade) writeRetries() {
 	g := storedRetries{waiting: 1, letters: 2}
 	g.acks = map[int64]int8{0: share.Reject, 1: share.Reject, 2: share.Release, 3: share.Accept, 4: share.Reject}
 	u.want.retries[name] = u.redrive(u.commands, name, g, 1, 4)
+	if u.releasedLevel >= featurelevel.DroppedJobs { // the redrive has also returned offset 0
+		u.eventually("the dropped job of "+name, func() error { return u.acknowledge(name, map[int64]int8{0: share.Accept}, 1) })
+	}
 	u.step("jobs are dropped, held back and redriven")
 }
 
