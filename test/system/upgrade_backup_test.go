@@ -94,7 +94,7 @@ func (u *upgrade) restoreBackup(want storedState) {
 	u.t.Helper()
 	u.verifyBackups("the release's backup")
 	location := u.backupLocations()[0]
-	manifests, _ := filepath.Glob(filepath.Join(location[0], "backups", "*", "manifest-*"))
+	manifests, _ := filepath.Glob(filepath.Join(location[0], "backups", "2*", "manifest-*")) // not the marker dated 9999
 	newest := filepath.Base(filepath.Dir(slices.Max(manifests))) // earlier ones have other topics
 	args := append([]string{"backup", "restore", "--quiet", "--id", newest}, location...)
 	for name := range want.shareGroups { // the restore must set it again
