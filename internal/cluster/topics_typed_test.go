@@ -33,7 +33,7 @@ func TestCompleteTopic(t *testing.T) {
 	f(knownTopic, `{"delete":true,"config":{"deletion.protection.enable":true}}`, "is protected") // as an overwritten put leaves it
 	f(protected, `{"config":{"retention.ms":"1d"}}`, "retention.ms goes from 7d to 1d, but it is protected")
 	f(protected, `{"config":{"retention.ms":"1d","deletion.protection.enable":false}}`, "but it is protected")
-	f(knownTopic, `{"config":{"retention.ms":1,"deletion.protection.enable":true}}`, "but it is protected")
+	f(Topic{ID: "id", Partitions: 1, ReplicationFactor: 1}, `{"config":{"retention.ms":1,"deletion.protection.enable":true}}`, "but it is protected")
 	f(Topic{}, `{"partitions":1,"replication_factor":1,"config":{"retention.ms":1,"deletion.protection.enable":true}}`, `"retention.ms":"1"`)
 	f(protected, `{"config":{"retention.ms":"30d"}}`, `"retention.ms":"2592000000"`)
 	f(protected, `{}`, `"deletion.protection.enable":"true"`)
