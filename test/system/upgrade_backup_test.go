@@ -95,7 +95,7 @@ func (u *upgrade) restoreBackup(want storedState) {
 	u.verifyBackups("the release's backup")
 	location := u.backupLocations()[0]
 	manifests, _ := filepath.Glob(filepath.Join(location[0], "backups", "2*", "manifest-*")) // not the marker dated 9999
-	newest := filepath.Base(filepath.Dir(slices.Max(manifests))) // earlier ones have other topics
+	newest := filepath.Base(filepath.Dir(slices.Max(manifests)))                             // earlier ones have other topics
 	args := append([]string{"backup", "restore", "--quiet", "--id", newest}, location...)
 	for name := range want.shareGroups { // the restore must set it again
 		u.retryCLI(u.current, "group", "config", "unset", name, config.ShareDeliveryLimit)
