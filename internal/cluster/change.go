@@ -59,6 +59,7 @@ type Change struct {
 	Wish       NodeWish       // WriteWish
 	Level      Level          // Raise
 	Reason     string         // why: for people
+	LacksRoom  int            // Blocked: how many replicas of partitions find no room on the disks
 
 	Revision        int64       // the key's mod revision; 0: there is none
 	Topic           Topic       // Place: the topic, in whose key Placed is raised; Enlarge: with its new factor

@@ -47,10 +47,11 @@ func (d *draft) joinPages() {
 		} else {
 			j.before = new([statusPages]NodeStatus) // the last status was not made of them
 		}
-		s := NodeStatus{Node: node, Shards: head.Shards, Stateless: head.Stateless, Assignments: head.Assignments}
+		s := NodeStatus{Node: node, Shards: head.Shards, Stateless: head.Stateless, Paused: head.Paused, Assignments: head.Assignments}
 		s.Leads = joinField(&j, func(p *NodeStatus) map[string]map[int32]uint64 { return p.Leads })
 		s.Lagging = joinField(&j, func(p *NodeStatus) map[string]map[int32][]int32 { return p.Lagging })
 		s.Bytes = joinField(&j, func(p *NodeStatus) map[string]map[int32]int64 { return p.Bytes })
+		s.Growth = joinField(&j, func(p *NodeStatus) map[string]map[int32]int64 { return p.Growth })
 		for i := range j.now {
 			p := &j.now[i]
 			for topic, list := range p.Moving {

@@ -28,10 +28,11 @@ func (p *pager) update(s NodeStatus, assignments AssignmentMap) {
 		}
 		return 1 + int((crc32.ChecksumIEEE([]byte(name))+at/pageRun)%statusPages)
 	}
-	p.pages[0], p.dirty[0] = NodeStatus{Shards: s.Shards, Stateless: s.Stateless, Assignments: s.Assignments}, true
+	p.pages[0], p.dirty[0] = NodeStatus{Shards: s.Shards, Stateless: s.Stateless, Paused: s.Paused, Assignments: s.Assignments}, true
 	spread(p, &s, func(s *NodeStatus) *map[string]map[int32]uint64 { return &s.Leads }, splitMap[uint64](pageOf))
 	spread(p, &s, func(s *NodeStatus) *map[string]map[int32][]int32 { return &s.Lagging }, splitMap[[]int32](pageOf))
 	spread(p, &s, func(s *NodeStatus) *map[string]map[int32]int64 { return &s.Bytes }, splitMap[int64](pageOf))
+	spread(p, &s, func(s *NodeStatus) *map[string]map[int32]int64 { return &s.Growth }, splitMap[int64](pageOf))
 	spread(p, &s, func(s *NodeStatus) *map[string][]int32 { return &s.Moving }, func(topic string, indexes []int32) map[int][]int32 {
 		return splitList(indexes, func(index int32) int { return pageOf(topic, index) })
 	})
@@ -106,7 +107,7 @@ func splitList[V any](list []V, pageOf func(V) int) map[int][]V {
 // encode returns a page, or nil if it is empty.
 func (p *pager) encode(node, i int32) ([]byte, error) {
 	s := p.pages[i]
-	if s.Node = node; i > 0 && len(s.Leads)+len(s.Lagging)+len(s.Bytes)+len(s.Moving)+len(s.Freed)+len(s.RolledBack) == 0 {
+	if s.Node = node; i > 0 && len(s.Leads)+len(s.Lagging)+len(s.Bytes)+len(s.Growth)+len(s.Moving)+len(s.Freed)+len(s.RolledBack) == 0 {
 		return nil, nil
 	}
 	return Encode(s)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -61,9 +62,11 @@ type Node struct {
 	// MaxBatch is the size of the largest record batch that the node's log takes; 0 if
 	// its version does not tell.
 	MaxBatch int32 `json:"max_batch,omitempty"`
-	// Room is how many bytes new replicas may take on its disk, rounded to two digits
+	// Room is how many bytes its disk has free above --min-free-disk, rounded to two digits
 	// or so; 0: it is not known.
 	Room int64 `json:"room,omitempty"`
+	// Capacity is that room plus the bytes of its replicas; 0: it is not known.
+	Capacity int64 `json:"capacity,omitempty"`
 	// MaxReplicas is how many replicas it may be given; 0: any number.
 	MaxReplicas int `json:"max_replicas,omitempty"`
 	// OpenListeners are those of a secured node that serve Kafka clients without TLS.
@@ -144,12 +147,25 @@ type NodeStatus struct {
 	Stateless map[uint64]int64 `json:"stateless,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`
+	// Growth is how many more bytes retention will let the led partitions take, at least 1. See GrowthOf.
+	Growth map[string]map[int32]int64 `json:"growth,omitempty"`
+	// Paused are new replicas on this node whose transfers have been waiting for room for a while.
+	Paused []uint64 `json:"paused,omitempty"`
 	// Shards are those that it leads. The other fields tell of their partitions as of any.
 	Shards map[int32]ShardStatus `json:"shards,omitempty"`
 	// Assignments is the revision of the view that all this is about.
 	Assignments int64 `json:"assignments,omitempty"`
 	// Paged says that the status is too large for one value, and only in status-pages/.
 	Paged bool `json:"paged,omitempty"`
+}
+
+// GrowthOf returns a partition's expected growth from its entries in NodeStatus.Bytes and NodeStatus.Growth. The
+// usual growth is left out of a status.
+func GrowthOf(bytes, reported int64) int64 {
+	if reported > 0 {
+		return reported
+	}
+	return diskspace.AssumedGrowth(bytes)
 }
 
 // Tombstone says that a topic was deleted: only this lets a node remove data.

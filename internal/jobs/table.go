@@ -89,6 +89,13 @@ var (
 	Connections  = job(Kind{What: "new connections are refused", Remedy: "look for clients that leak connections, or raise the limits of connections and open files", Expiry: brief, Scoped: true})
 )
 
+// SpaceMissing is reported by the controller.
+var SpaceMissing = row(Kind{
+	Name: "space-missing", Severity: degraded, Scoped: true, Unit: "replica",
+	What:   "no node can take $AMOUNT and still leave room for producers",
+	Remedy: "the moves continue by themselves when there is room: $ADVICE",
+})
+
 // Modes and failures that do not degrade the cluster.
 var (
 	Blocked        = mode(Kind{What: "the controller is holding back a change", Remedy: "see the other findings; it continues when that cause ends"})

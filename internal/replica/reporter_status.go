@@ -9,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
 // A topic's sizes are measured again after sizeLife for each partition that the node leads, or after maxSizeLife.
@@ -18,6 +19,7 @@ const sizeLife, maxSizeLife = 5 * time.Millisecond, 10 * time.Second
 type topicStatus struct {
 	leads   map[int32]uint64
 	bytes   map[int32]int64
+	growth  map[int32]int64
 	lagging map[int32][]int32
 	moving  []int32
 	newest  int64 // revision of its assignments
@@ -39,6 +41,7 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
 	s.Shards, newest = rep.shardStatuses(v)
 	s.Freed, s.Stateless = rep.Replicas.removedButAssigned(v), rep.Replicas.statelessStatus(v)
+	s.Paused = rep.Replicas.paused()
 
 	known := &rep.topics
 	known.mu.Lock()
@@ -59,11 +62,15 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 			t.leads, t.version = keepEqual(old.leads, t.leads), version
 		}
 		if changed || !now.Before(t.expires) {
-			t.bytes, t.expires = keepEqual(old.bytes, rep.sizes(topic.ID, t.leads)), now.Add(life)
+			bytes, growth := rep.sizes(topic.ID, t.leads)
+			t.bytes = keepEqual(old.bytes, bytes)
+			t.growth = keepEqual(old.growth, growth)
+			t.expires = now.Add(life)
 		}
 		current[name], newest = t, max(newest, t.newest)
 		putIf(t.leads != nil, &s.Leads, name, t.leads)
 		putIf(t.bytes != nil, &s.Bytes, name, t.bytes)
+		putIf(t.growth != nil, &s.Growth, name, t.growth)
 		putIf(t.lagging != nil, &s.Lagging, name, t.lagging)
 		putIf(t.moving != nil, &s.Moving, name, t.moving)
 	}
@@ -91,13 +98,17 @@ func (rep *Reporter) topicStatus(v *cluster.View, name, topicID string) (t topic
 	return t
 }
 
-func (rep *Reporter) sizes(topicID string, leads map[int32]uint64) (bytes map[int32]int64) {
+func (rep *Reporter) sizes(topicID string, leads map[int32]uint64) (bytes, growth map[int32]int64) {
 	for index := range leads {
-		if p, here := rep.Replicas.Get(peers.PartitionID{TopicID: topicID, Index: index}); here {
-			put(&bytes, index, cluster.Round(p.Size()))
+		p, here := rep.Replicas.Get(peers.PartitionID{TopicID: topicID, Index: index})
+		if !here {
+			continue
 		}
+		size, grows := p.Forecast()
+		put(&bytes, index, cluster.Round(size))
+		putIf(grows != diskspace.AssumedGrowth(size), &growth, index, max(cluster.Round(grows), 1))
 	}
-	return bytes
+	return bytes, growth
 }
 
 func lagging(p cluster.Placement, l peers.Leader) (nodes []int32) {

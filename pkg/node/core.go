@@ -130,6 +130,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	if err != nil {
 		return datadir.WithRemedy(err)
 	}
+	n.disks.Data.Stored = n.replicas.Stored
 	n.host, err = replication.Open(replication.Config{
 		Dir: c.DataDir, ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, RefuseLost: strict,
 		WALDir: walDir, WALMaxAge: c.WALMaxAge, DataDisk: n.dataDisk(), Space: n.disks, PeerConnections: cores.PeerConnections(),

@@ -110,7 +110,7 @@ func (n *Node) self() cluster.Node {
 		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: featurelevel.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
 		State: n.handover.State(), Leads: n.leaders.Count(), Replicas: n.replicas.Count(),
 		Load: n.load.Note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.monitor.SlowMS(), MaxBatch: n.cfg.maxBatch(),
-		Room: n.monitor.Room(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0), Security: n.registeredSecurity(),
+		Room: n.monitor.Room(), Capacity: n.disks.Data.Capacity(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0), Security: n.registeredSecurity(),
 		Flags: n.cfg.clusterFlags(), OpenListeners: n.openListeners(),
 	}
 	me.StoreID, me.StoreError = n.tierStore.Registration()

@@ -67,6 +67,13 @@ func (g *Group) isNew() bool {
 	return !slices.Contains(voters, g.replica)
 }
 
+// Arriving reports whether the target adds this replica, and it does not vote yet. No majority depends on it then.
+func (g *Group) Arriving() bool {
+	target := g.target.Load()
+	added := target != nil && len(target.Former) > 0 && !slices.Contains(target.Former, g.replica)
+	return added && g.isNew()
+}
+
 // throttleTo is what segments for a follower have to pass.
 func (g *Group) throttleTo(follower uint64) *rate.Limiter {
 	if g.isLearner(follower) {

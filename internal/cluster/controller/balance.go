@@ -89,7 +89,7 @@ func (w *world) spreadRacks() {
 		if most < 2 || !w.movable(g) && len(w.detachable(g)) == 0 {
 			continue
 		}
-		to := w.best(g.nodes, here, g.weight(), g.bytes)
+		to := w.best(g.nodes, here, g.weight(), g.footprint())
 		if to == nil || here[to.rack.index]+2 > most {
 			continue
 		}
@@ -301,7 +301,7 @@ func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, rack
 			if from == g.nodes[0] && !to.wantsLeads() {
 				continue
 			}
-			if want(to, bytes, weight) && to.holds(weight, bytes) && !slices.Contains(g.nodes, to) {
+			if want(to, bytes, weight) && to.holds(weight, g.portion(bytes)) && !slices.Contains(g.nodes, to) {
 				best = rank
 				break
 			}

@@ -55,6 +55,7 @@ func (w *world) reserveForRebuild() {
 		}
 	}
 	for _, n := range w.takers {
-		n.reserved, n.room = partitions, n.room-bytes
+		n.reserved = partitions
+		n.disk.used.bytes += bytes
 	}
 }

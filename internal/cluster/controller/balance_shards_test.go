@@ -217,6 +217,7 @@ func (m *shardModel) fill(partitionBytes int64, disk func(node int32) int64) {
 			if n.Room = disk(id) - int64(replicas[id])*partitionBytes; n.Room <= 0 || round > 200 {
 				m.t.Fatalf("after %d rounds and %d splits: %v", round, m.splits, replicas)
 			}
+			n.Capacity = disk(id)
 			m.Nodes[id] = n
 		}
 	}
@@ -229,7 +230,7 @@ func TestShardsAreSplitToFitTheDisks(t *testing.T) {
 	m.say("topic a id=a partitions=48 rf=3")
 	m.settle()
 	m.say(`ask o {"kind":"decommission","node":1}`)
-	m.fill(4*mib, func(int32) int64 { return 128 * mib })
+	m.fill(4*mib, func(int32) int64 { return 176 * mib })
 	if replicas, _ := m.counts(); replicas[1] != 0 || m.splits > 10 {
 		t.Errorf("a decommission: %v after %d splits", replicas, m.splits)
 	}
@@ -240,7 +241,7 @@ func TestShardsAreSplitToFitTheDisks(t *testing.T) {
 	m.settle()
 	m.say("node 4")
 	m.fill(4*mib, func(node int32) int64 { return map[bool]int64{true: 50 * mib, false: 500 * mib}[node == 4] })
-	if replicas, _ := m.counts(); replicas[4] < 8 || m.splits > 10 {
+	if replicas, _ := m.counts(); replicas[4] < 7 || m.splits > 10 {
 		t.Errorf("a new node with a small disk: %v after %d splits", replicas, m.splits)
 	}
 }

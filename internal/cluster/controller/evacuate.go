@@ -67,16 +67,10 @@ func (w *world) findLeaving() (some bool) {
 		if !n.up {
 			away++
 		}
-		since, known := w.awaySince(n)
-		switch late := known && w.facts.RebuildDelay >= 0 && w.facts.Now.Sub(since) >= w.facts.RebuildDelay; {
-		case n.wish == cluster.WishDecommissioned:
-			n.leaving = fmt.Sprintf("node %d is decommissioned", n.id)
-		case late:
-			n.leaving = fmt.Sprintf("node %d has been down for %s", n.id, w.facts.RebuildDelay)
-		default:
-			continue
+		n.leaving = w.mustLeave(n)
+		if n.leaving != "" {
+			n.away, some = !n.up, true
 		}
-		n.away, some = !n.up, true
 	}
 	if 2*away > holders {
 		w.pending = true
@@ -85,6 +79,18 @@ func (w *world) findLeaving() (some bool) {
 		return false
 	}
 	return some
+}
+
+// mustLeave returns why a node's replicas have to move, or "".
+func (w *world) mustLeave(n *node) string {
+	if n.wish == cluster.WishDecommissioned {
+		return fmt.Sprintf("node %d is decommissioned", n.id)
+	}
+	since, known := w.awaySince(n)
+	if known && w.facts.RebuildDelay >= 0 && w.facts.Now.Sub(since) >= w.facts.RebuildDelay {
+		return fmt.Sprintf("node %d has been down for %s", n.id, w.facts.RebuildDelay)
+	}
+	return ""
 }
 
 // rehome moves one replica off its node. A raft group first completes its current change, unless

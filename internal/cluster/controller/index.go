@@ -16,6 +16,7 @@ type index struct {
 	topics map[string][]*partition
 	shards map[int32]*shardIndex // 0 lists the partitions that are in no shard
 	sizes  map[int32]sizes       // the last that each node has reported
+	growth map[int32]sizes       // likewise
 	open   map[string]bool
 
 	provisional map[string]bool // the topics with Topic.Provisional
@@ -30,11 +31,12 @@ type shardIndex struct {
 	partitions []*partition // sorted by topic and index
 	sizedBy    int32        // the node that has reported bytes and each partition.bytes; 0: they are outdated
 	bytes      int64
+	growths    growths
 }
 
 func newIndex() *index {
 	return &index{
-		topics: map[string][]*partition{}, shards: map[int32]*shardIndex{}, sizes: map[int32]sizes{},
+		topics: map[string][]*partition{}, shards: map[int32]*shardIndex{}, sizes: map[int32]sizes{}, growth: map[int32]sizes{},
 		open: map[string]bool{}, provisional: map[string]bool{},
 	}
 }
@@ -64,6 +66,9 @@ func (x *index) follow(v *cluster.View) (open []string) {
 		x.outdateSizes(status.Bytes, x.sizes[node])
 		x.outdateSizes(x.sizes[node], status.Bytes)
 		x.sizes[node] = status.Bytes
+		x.outdateSizes(status.Growth, x.growth[node])
+		x.outdateSizes(x.growth[node], status.Growth)
+		x.growth[node] = status.Growth
 	}
 	return open
 }

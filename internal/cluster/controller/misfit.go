@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// smallestPiece bounds how often a shard is split to fit: a piece has one in so many of its partitions or bytes.
+const smallestPiece = 16
+
 // misfit is a shard that needs a new replica, but is too large for any node's --max-replicas or disk.
 type misfit struct {
 	shard *raftGroup
@@ -13,22 +16,58 @@ type misfit struct {
 
 // destination returns the best node for a replica that a raft group needs, or nil. It notes a misfit.
 func (w *world) destination(g *raftGroup, taken []*node, here []int) *node {
-	to := w.best(taken, here, g.weight(), g.bytes)
-	if to == nil && g.settled() && len(g.partitions) > 1 {
-		bySize := slices.SortedStableFunc(slices.Values(g.partitions), func(a, b *partition) int { return cmp.Compare(a.bytes, b.bytes) })
-		if some := cmp.Or(w.best(taken, here, 1, g.bytes), w.best(taken, here, 1, bySize[0].bytes)); some != nil {
-			w.misfit = misfit{g, bySize[min(some.fitting(bySize), len(bySize)-1):]}
+	if to := w.best(taken, here, g.weight(), g.footprint()); to != nil {
+		return to
+	}
+	others := slices.DeleteFunc(slices.Clone(w.takers), func(n *node) bool { return slices.Contains(taken, n) })
+	for _, n := range others {
+		if w.accepts(n, g.weight(), g.footprint()) {
+			return n
 		}
 	}
-	return to
+	if g.settled() && len(g.partitions) > 1 {
+		w.noteMisfit(g, others)
+	}
+	return nil
 }
 
-// fitting returns how many of the first partitions a node should take. They get only half of its free space,
-// unless the first needs more, so that the rest of the shard goes elsewhere before this disk is full.
-func (n *node) fitting(partitions []*partition) int {
-	var bytes int64
+// noteMisfit finds the largest piece of a shard that one of some nodes accepts, if that is worth a split.
+func (w *world) noteMisfit(g *raftGroup, nodes []*node) {
+	partitions := bySize(g)
+	most := 0
+	for _, n := range nodes {
+		accepts := func(count int, f footprint) bool { return w.accepts(n, count, f) }
+		most = max(most, longestPrefix(partitions, accepts))
+	}
+	most = min(most, len(partitions)-1)
+	manyPartitions := smallestPiece*most >= len(partitions)
+	manyBytes := smallestPiece*g.footprintOf(partitions[:most]...).bytes > g.bytes
+	if manyPartitions || manyBytes {
+		w.misfit = misfit{shard: g, rest: partitions[most:]}
+	}
+}
+
+// bySize returns a raft group's partitions, the smallest first.
+func bySize(g *raftGroup) []*partition {
+	return slices.SortedStableFunc(slices.Values(g.partitions), func(a, b *partition) int {
+		return cmp.Compare(g.footprintOf(a).planned(), g.footprintOf(b).planned())
+	})
+}
+
+// fitting returns how many of a shard's first partitions the node holds.
+func (n *node) fitting(partitions []*partition) int { return longestPrefix(partitions, n.holds) }
+
+// longestPrefix returns how many of a shard's first partitions fit. Several must fit with a margin, or they would
+// have to be split again after the next report.
+func longestPrefix(partitions []*partition, fits func(count int, f footprint) bool) int {
+	var sum footprint
 	for i, p := range partitions {
-		if bytes += p.bytes; !n.holds(i+1, bytes) || i > 0 && p.bytes > 0 && bytes > n.room/2 {
+		sum = sum.plus(p.group.footprintOf(p))
+		withMargin := sum
+		if i > 0 {
+			withMargin.bytes += sum.bytes / 16
+		}
+		if !fits(i+1, withMargin) {
 			return i
 		}
 	}

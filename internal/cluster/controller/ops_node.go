@@ -223,5 +223,10 @@ func (o *operator) decommissionProgress(id string, op *cluster.Op, n *node) {
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d holds no replicas any more and can be stopped permanently", n.id))
 		return
 	}
+	if short := o.findShortages()[n]; short.partitions > 0 {
+		op.Reason = fmt.Sprintf("waits: it cannot finish, because %s; it continues when you add a node or grow the disks", short)
+		p.EstimateSeconds = 0
+		return
+	}
 	o.estimate(id, op, n)
 }

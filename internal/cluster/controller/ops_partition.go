@@ -98,6 +98,14 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		o.wait(op, why)
 		return
 	}
+	if why := o.roomRefusal(op, g); why != "" {
+		if op.Patient {
+			o.wait(op, why)
+		} else {
+			o.end(op, cluster.OpRefused, why)
+		}
+		return
+	}
 	if !o.isolate(op, g) {
 		return
 	}
@@ -125,6 +133,26 @@ func (o *operator) overload(op *cluster.Op, g *raftGroup) string {
 	for _, id := range op.Replicas {
 		if n := o.nodes[id]; !hasNode(g.Replicas, id) && !n.opens(partitions) {
 			return fmt.Sprintf(`node %d would have more than the %d replicas that it can open: raise its --max-replicas, or move others off it (--force or "force":true overrides this)`, id, cluster.Overcommit*n.maxReplicas)
+		}
+	}
+	return ""
+}
+
+// roomRefusal returns why a node's disk does not take its new replica, or "". Force ignores only the growth: the node
+// itself would pause a move that takes more.
+func (o *operator) roomRefusal(op *cluster.Op, g *raftGroup) string {
+	f := g.footprint()
+	if e := o.requestOf(op); e != nil {
+		f = g.footprintOf(e.partitions...)
+	}
+	for _, id := range op.Replicas {
+		n := o.nodes[id]
+		switch {
+		case hasNode(g.Replicas, id) || o.acceptsBytes(n, f):
+		case !n.disk.fitsToday(f):
+			return n.lackOfRoom(f) + ": grow its disk, or move others off it"
+		case !op.Force:
+			return n.lackOfRoom(f) + ` (--force or "force":true overrides this)`
 		}
 	}
 	return ""
@@ -318,8 +346,17 @@ func (o *operator) followMove(op *cluster.Op, g *raftGroup) {
 	if progress.EstimateSeconds = 0; progress.Done < progress.Total {
 		progress.EstimateSeconds = o.forecast(progress.Total-progress.Done, progress.BytesTotal-progress.BytesDone, nil)
 	}
+	if op.Reason == pausedMove {
+		op.Reason = ""
+	}
+	if g.firstPaused() >= 0 {
+		op.Reason = pausedMove
+		progress.EstimateSeconds = 0
+	}
 	op.Progress = &progress
 }
+
+const pausedMove = "waits: a new replica's node has no room for it any more; grow its disk, or cancel the move"
 
 // goBack cancels a move or transfer by restoring the former replicas, and reports whether it did. That
 // is safe while a new replica is catching up, because no former one is removed before.

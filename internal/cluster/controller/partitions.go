@@ -18,6 +18,7 @@ type partition struct {
 	reordered          bool       // this plan changes its order of followers
 	listedIn           int32      // its shard in the view, which a planner does not change
 	bytes              int64
+	growth             int64 // that retention will allow
 }
 
 func (w *world) isDeleted(p *partition) bool {

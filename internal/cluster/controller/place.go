@@ -155,9 +155,9 @@ func (w *world) chooseLeader(chosen []*node) []*node {
 
 // best is the best place for one more replica of this size, besides the nodes
 // that are taken; nil if there is none.
-func (w *world) best(taken []*node, here []int, partitions int, bytes int64) (best *node) {
+func (w *world) best(taken []*node, here []int, partitions int, f footprint) (best *node) {
 	for _, n := range w.takers {
-		if n.holds(partitions, bytes) && !slices.Contains(taken, n) && (best == nil || before(n, best, here)) {
+		if n.holds(partitions, f) && !slices.Contains(taken, n) && (best == nil || before(n, best, here)) {
 			best = n
 		}
 	}

@@ -86,7 +86,7 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 func runPlanners(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, evacuate, splitLarge, enlarge, followSize, raiseProvisional, raiseRecovered, followShards} {
+	for _, planner := range []func(*world){remove, followSplits, retireAbandoned, reincarnate, operate, place, retireShards, followPauses, evacuate, splitLarge, enlarge, followSize, raiseProvisional, raiseRecovered, followShards, reportShortage} {
 		planner(w)
 	}
 	before := len(w.changes)
@@ -175,6 +175,11 @@ func reincarnate(w *world) {
 		}
 		late := !g.settled() // a change waits for it
 		if !late && w.facts.Moves > 0 && w.budget <= 0 {
+			continue
+		}
+		// Growth is no obstacle here: the node only gets back what it had.
+		if !late && !n.disk.fitsToday(g.footprint()) {
+			w.rehome(g, wiped, why+", has no room any more")
 			continue
 		}
 		replicas := slices.Clone(g.Replicas)

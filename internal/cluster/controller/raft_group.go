@@ -18,12 +18,17 @@ type raftGroup struct {
 	closed            bool         // a shard gets no new partitions
 	touched           bool         // no further planner may change it in this plan
 	blocked           bool         // a planner has reported that it cannot change it
+	unraised          bool         // it counts in world.unraised
 	inSplit           bool         // it is the source or the new shard of a split
 
-	leader *node               // nil if none is known
-	status cluster.ShardStatus // a partition's own raft group has only Term, Moving and Lagging
-	seen   bool                // the leader has seen the current placement
-	bytes  int64
+	leader  *node               // nil if none is known
+	status  cluster.ShardStatus // a partition's own raft group has only Term, Moving and Lagging
+	seen    bool                // the leader has seen the current placement
+	bytes   int64
+	growths growths
+	outlook outlook
+
+	next []cluster.Replica // what this plan changes Replicas to, or nil
 }
 
 // weight is how many partitions the raft group counts for in a node's load.
@@ -68,18 +73,13 @@ func (g *raftGroup) former() []cluster.Replica {
 	return all
 }
 
-// arriving returns how many new replicas are catching up. Without a leader none is.
-func (g *raftGroup) arriving() (n int) {
-	if g.leader == nil || g.settled() || len(g.Former) == 0 {
-		return 0
-	}
-	for _, r := range g.Replicas {
-		if !hasID(g.Former, r.ID) {
-			n++
-		}
-	}
-	return n
+// isNew reports whether one of the raft group's replicas belongs to a change that is not complete.
+func (g *raftGroup) isNew(r cluster.Replica) bool {
+	return !g.settled() && len(g.Former) > 0 && !hasID(g.Former, r.ID)
 }
+
+// drops reports whether this plan replaces a replica.
+func (g *raftGroup) drops(r cluster.Replica) bool { return g.next != nil && !hasID(g.next, r.ID) }
 
 func hasID(rs []cluster.Replica, id uint64) bool {
 	return slices.ContainsFunc(rs, func(r cluster.Replica) bool { return r.ID == id })
@@ -98,6 +98,7 @@ func (w *world) readStatus() {
 		}
 		s := w.view.Status[n.id]
 		n.freed = s.Freed
+		n.paused = s.Paused
 		for shard, status := range s.Shards {
 			if g := w.shard(shard); g != nil {
 				g.claim(n, status)
@@ -125,28 +126,31 @@ func (w *world) readStatus() {
 			g.seen = w.view.Status[leader].Assignments >= g.ModRevision
 		}
 		if !g.ID.IsShard() {
-			g.bytes = setSizes(g.partitions, w.view.Status[leader].Bytes)
+			g.bytes, g.growths = setSizes(g.partitions, w.view.Status[leader])
 			continue
 		}
 		s := w.index.shards[g.ID.Shard()]
 		if s.sizedBy != leader {
-			s.bytes, s.sizedBy = setSizes(g.partitions, w.view.Status[leader].Bytes), leader
+			s.bytes, s.growths = setSizes(g.partitions, w.view.Status[leader])
+			s.sizedBy = leader
 		}
-		g.bytes = s.bytes
+		g.bytes, g.growths = s.bytes, s.growths
 	}
 }
 
-// setSizes gives partitions their reported sizes, and returns the sum.
-func setSizes(partitions []*partition, reported sizes) (sum int64) {
-	var ofTopic map[int32]int64
+// setSizes gives partitions their reported sizes and growth, and returns the sums.
+func setSizes(partitions []*partition, reported cluster.NodeStatus) (sum int64, grown growths) {
+	var bytes, growth map[int32]int64
 	for i, p := range partitions {
 		if i == 0 || p.tp.Topic != partitions[i-1].tp.Topic {
-			ofTopic = reported[p.tp.Topic]
+			bytes, growth = reported.Bytes[p.tp.Topic], reported.Growth[p.tp.Topic]
 		}
-		p.bytes = max(ofTopic[p.tp.Partition], 0)
+		p.bytes = max(bytes[p.tp.Partition], 0)
+		p.growth = cluster.GrowthOf(p.bytes, growth[p.tp.Partition])
 		sum += p.bytes
+		grown.add(p.growths())
 	}
-	return sum
+	return sum, grown
 }
 
 func (g *raftGroup) claim(n *node, status cluster.ShardStatus) {

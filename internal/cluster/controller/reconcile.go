@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
@@ -81,6 +82,7 @@ func (t *term) run(ctx context.Context) error {
 	defer cancelUrgent()
 	defer jobs.Controller.Note(t.opts.Board, t, nil)
 	defer jobs.Blocked.Note(t.opts.Board, t, nil)
+	defer jobs.SpaceMissing.Note(t.opts.Board, t, nil)
 	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil && t.valid() {
 		wait, began := forgetInterval, time.Now()
@@ -136,6 +138,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	var changes []Change
 	blocked := map[string]bool{}
 	var obstacle error
+	var shortage jobs.Failure
 	now := time.Now()
 	t.watchAway(view, now)
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
@@ -162,6 +165,9 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 			changes = append(changes, c)
 			continue
 		}
+		if c.LacksRoom > 0 {
+			shortage = jobs.Failure{Err: errors.New(c.Reason), Amount: int64(c.LacksRoom), Advice: health.SpaceRemedy(view)}
+		}
 		line := c.String()
 		if blocked[line] = true; obstacle == nil {
 			obstacle = errors.New(line)
@@ -172,6 +178,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	}
 	t.blocked = blocked
 	jobs.Blocked.Note(t.opts.Board, t, obstacle)
+	jobs.SpaceMissing.Report(t.opts.Board, t, shortage)
 	if len(changes) == 0 {
 		return 0, nil
 	}

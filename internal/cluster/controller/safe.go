@@ -11,7 +11,7 @@ import (
 // it.
 func (w *world) live(r cluster.Replica) bool {
 	n := w.nodes[r.Node]
-	return n != nil && n.up && n.incarnation == r.Incarnation && !slices.Contains(n.freed, r.ID)
+	return n != nil && n.has(r)
 }
 
 func (w *world) lives(rs []cluster.Replica) (n int) {

@@ -29,6 +29,8 @@ type groupOptions struct {
 	N         int   // partitions; by default 1
 	Was       int   // nodes before the last change
 	Bytes     int64 // of each partition
+	Growth    int64 // likewise, if it is not the usual one
+	Paused    int32 // the node whose new replica waits for room
 	Leader    int32
 	Freed     int32 // the node that has removed its replica
 	Headless  bool
@@ -66,6 +68,12 @@ func (s *scene) do(command string, args []string) {
 		for _, id := range nodesIn(args[0]) {
 			n := s.Nodes[id]
 			n.MaxReplicas = int(s.number(args[1]))
+			s.Nodes[id] = n
+		}
+	case "disk": // disk NODES CAPACITY ROOM
+		for _, id := range nodesIn(args[0]) {
+			n := s.Nodes[id]
+			s.decode(&n, []string{"capacity=" + args[1], "room=" + args[2]})
 			s.Nodes[id] = n
 		}
 	case "solo", "shard": // solo TOPIC NODES OPTION...: further partitions of the topic
@@ -158,11 +166,16 @@ func (s *scene) tell() {
 	s.Status = map[int32]cluster.NodeStatus{}
 	for id := range s.Nodes {
 		s.Status[id] = cluster.NodeStatus{Assignments: s.Revision, Shards: map[int32]cluster.ShardStatus{}, Leads: map[string]map[int32]uint64{},
-			Lagging: map[string]map[int32][]int32{}, Moving: map[string][]int32{}, Bytes: map[string]map[int32]int64{}}
+			Lagging: map[string]map[int32][]int32{}, Moving: map[string][]int32{}, Bytes: map[string]map[int32]int64{}, Growth: map[string]map[int32]int64{}}
 	}
 	for g := range s.RaftGroups() {
 		o := s.reports[short(g.ID)]
 		for _, r := range g.Replicas {
+			if r.Node == o.Paused {
+				status := s.Status[r.Node]
+				status.Paused = append(status.Paused, r.ID)
+				s.Status[r.Node] = status
+			}
 			if status, up := s.Status[r.Node]; r.Node == o.Freed {
 				status.Freed = append(status.Freed, r.ID)
 				s.Status[r.Node] = status
@@ -180,6 +193,10 @@ func (s *scene) tell() {
 				status.Leads[p.Topic], status.Lagging[p.Topic], status.Bytes[p.Topic] = map[int32]uint64{}, map[int32][]int32{}, map[int32]int64{}
 			}
 			status.Leads[p.Topic][p.Partition], status.Lagging[p.Topic][p.Partition], status.Bytes[p.Topic][p.Partition] = 1, o.Lagging, o.Bytes
+			if status.Growth[p.Topic] == nil {
+				status.Growth[p.Topic] = map[int32]int64{}
+			}
+			status.Growth[p.Topic][p.Partition] = o.Growth
 			if o.Moving { // in descending order, which the controller must not rely on
 				status.Moving[p.Topic] = append(status.Moving[p.Topic], p.Partition)
 				slices.SortFunc(status.Moving[p.Topic], func(a, b int32) int { return cmp.Compare(b, a) })

@@ -49,7 +49,9 @@ func (m *shardModel) tell() {
 		}
 	}
 	for tp, bytes := range m.bytes {
-		reported := m.Status[m.Shards[m.Assignments.Get(tp).Shard].Replicas[0].Node].Bytes
+		replicas := m.Shards[m.Assignments.Get(tp).Shard].Replicas
+		leader := slices.IndexFunc(replicas, func(r cluster.Replica) bool { _, up := m.Nodes[r.Node]; return up })
+		reported := m.Status[replicas[leader].Node].Bytes
 		if reported[tp.Topic] == nil {
 			reported[tp.Topic] = map[int32]int64{}
 		}

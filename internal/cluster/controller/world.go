@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -26,8 +25,10 @@ type node struct {
 	leading     int      // partitions that it leads now
 	arriving    int      // new replicas that are catching up; see noteArrival
 	freed       []uint64 // replicas placed on it that it never opens again
+	paused      []uint64 // new replicas whose transfers wait for room
 	bytes       int64    // of its replicas, as far as their leaders have told
-	room        int64    // bytes that its disk has for more, without those that are on their way
+	disk        disk
+	bears       outlook // the furthest that its disk holds
 	relief      relief
 	leaving     string
 	away        bool  // what leaves, leaves because the node is away
@@ -40,10 +41,9 @@ type node struct {
 // takes says that the node may get new replicas.
 func (n *node) takes() bool { return n.up && n.state == cluster.StateReady && n.wish == "" }
 
-// holds reports whether the node has room for so many more partitions and bytes. An eighth of the
-// bytes is added, because they grow and the reported sizes are rounded and some seconds old.
-func (n *node) holds(partitions int, bytes int64) bool {
-	return (bytes == 0 || bytes+bytes/8 <= n.room) && partitions <= n.vacancies()
+// has reports whether the node is registered with the disk that holds a replica, and has not removed it.
+func (n *node) has(r cluster.Replica) bool {
+	return n.up && n.incarnation == r.Incarnation && !slices.Contains(n.freed, r.ID)
 }
 
 // vacancies returns how many more partitions the node's --max-replicas allows.
@@ -91,6 +91,7 @@ type world struct {
 	said     map[string]bool // reasons of Blocked changes
 	resizing map[string]bool // topics whose replication factor an operator is changing
 	misfit   misfit
+	unraised shortage // further replicas that raft groups find no room for
 	shares   *neighbours
 	changes  []Change
 }
@@ -106,6 +107,7 @@ func newWorld(view *cluster.View, facts Facts) *world {
 	w.findCandidates()
 	w.readStatus()
 	w.count()
+	w.measureDisks()
 	return w
 }
 
@@ -114,7 +116,7 @@ func (w *world) findNodes() {
 	at := func(id int32) *node {
 		n := w.nodes[id]
 		if n == nil {
-			n = &node{id: id, room: math.MaxInt64}
+			n = &node{id: id}
 			w.nodes[id] = n
 		}
 		return n
@@ -122,9 +124,6 @@ func (w *world) findNodes() {
 	for id, reg := range w.view.Nodes {
 		n := at(id)
 		n.up, n.incarnation, n.state, n.maxReplicas = true, reg.Incarnation, reg.State, max(reg.MaxReplicas, 0)
-		if reg.Room > 0 {
-			n.room = reg.Room
-		}
 	}
 	for id, wish := range w.view.Wishes {
 		at(id).wish = wish.State
@@ -192,16 +191,13 @@ func (w *world) count() {
 			if i == 0 {
 				n.leads += g.weight()
 			}
-			if !g.settled() && len(g.Former) > 0 && !hasID(g.Former, g.Replicas[i].ID) {
-				n.room -= g.bytes
-				if g.leader != nil {
-					w.noteArrival(n)
-				}
+			if g.leader != nil && g.isNew(g.Replicas[i]) && !g.isPaused(i) {
+				w.budget--
+				w.noteArrival(n)
 			}
 		}
-		if g.leader != nil && !g.settled() {
+		if g.leader != nil && !g.settled() && g.firstPaused() < 0 {
 			w.moving++
-			w.budget -= g.arriving()
 		}
 	}
 	w.findTakers()
@@ -265,7 +261,7 @@ func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string)
 		if replicas[i].ID == 0 {
 			replicas[i].ID = w.ids.take()
 			c.NewIDs++
-			n.room -= g.bytes
+			n.disk.used = n.disk.used.plus(g.footprint())
 			w.noteArrival(n)
 		}
 	}
@@ -275,6 +271,7 @@ func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string)
 	next.Replicas, next.Initial, next.Former = replicas, slices.Clone(g.Bootstrap()), g.former()
 	next.Epoch, next.Generation = max(w.view.Meta.Epoch, g.Epoch), g.Generation+1
 	w.changes, g.touched = append(w.changes, c), true
+	g.next = next.Replicas
 	return *next
 }
 

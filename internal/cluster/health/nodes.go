@@ -124,6 +124,8 @@ func rebuild(in *Input, n *Node) string {
 		return start + "it holds no replicas, and is forgotten when its lease in etcd expires"
 	case widest > ready:
 		return fmt.Sprintf(start+"its replicas can't be rebuilt elsewhere: that needs %d ready nodes, there are %d", widest, ready)
+	case in.lacksSpace():
+		return start + "not all of its replicas can be rebuilt elsewhere: see space-missing"
 	case n.Wish == cluster.WishDecommissioned:
 		return "its replicas are being rebuilt on other nodes: raftsman ops list"
 	case in.mostAway():
@@ -190,6 +192,9 @@ func wishes(in *Input) (found []Finding) {
 			f.Kind = "node-decommissioning"
 			f.What = fmt.Sprintf("node %d is being decommissioned: %s left on it", id, plural(n.Replicas, "replica"))
 			f.Do = fmt.Sprintf("wait (raftsman ops list); to keep the node: raftsman node undrain %d", id)
+			if in.lacksSpace() {
+				f.Do = fmt.Sprintf("see space-missing; to keep the node: raftsman node undrain %d", id)
+			}
 		case n.Wish == cluster.WishDecommissioned && n.Alive:
 			f.Kind, f.Severity = "node-decommissioned", Info
 			f.What = fmt.Sprintf("node %d is decommissioned and holds nothing", id)

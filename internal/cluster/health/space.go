@@ -1,6 +1,11 @@
 package health
 
-import "github.com/raftsman/raftsman/internal/storage/diskspace"
+import (
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
+)
 
 // Space is what a node reports of its disks. It is zero while space is ample.
 type Space struct {
@@ -14,6 +19,16 @@ type Space struct {
 func (c *Condition) SetSpace(s Space) {
 	c.Space = &s
 	c.ScarceSpace = s.Level >= diskspace.Scarce
+}
+
+// lacksSpace reports whether the controller finds no room for some replicas.
+func (in *Input) lacksSpace() bool {
+	for _, c := range in.Conditions {
+		if slices.ContainsFunc(c.Problems, func(p jobs.Problem) bool { return p.Is(jobs.SpaceMissing) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // details continues the text of a node-full finding. s may be nil.

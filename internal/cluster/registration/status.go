@@ -58,21 +58,22 @@ const (
 // changed.
 func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStatus, self cluster.Node, newest int64) (wait time.Duration, what keys) {
 	old, last := p.status, p.at
+	least := leastChange(self.Capacity)
 	switch same := reflect.DeepEqual; {
 	case by != p.by:
 		return 0, both
 	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), !same(s.Shards, old.Shards), (len(s.RolledBack) > 0) != (len(old.RolledBack) > 0),
 		old.Assignments < newest, self.State != p.self.State:
 		wait, what = statusPause, both
-	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack), !same(s.Stateless, old.Stateless):
+	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack), !same(s.Stateless, old.Stateless), !same(s.Paused, old.Paused):
 		wait, what = LagPause, both
 	case self.StoreID != p.self.StoreID:
 		wait, what = statusPause, registration
 	case self.Replicas != p.self.Replicas, self.Security != p.self.Security, self.EtcdMember != p.self.EtcdMember, self.StoreError != p.self.StoreError, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
 		wait, what = LagPause, registration
-	case !same(s.Bytes, old.Bytes) && resized(old.Bytes, s.Bytes):
+	case !same(s.Bytes, old.Bytes) && resized(old.Bytes, s.Bytes, least), !same(s.Growth, old.Growth) && regrown(old, s, least):
 		wait, what = sizePause, both
-	case matters(self.Room-p.self.Room, p.self.Room):
+	case matters(self.Room-p.self.Room, p.self.Room, least), matters(self.Capacity-p.self.Capacity, p.self.Room, least):
 		wait, what = sizePause, registration
 	case !same(s.Bytes, old.Bytes):
 		last, wait, what = p.told, p.rest(p.told), both
@@ -102,9 +103,8 @@ func (p *statusPace) wrote(now time.Time, by *election.Session, s cluster.NodeSt
 }
 
 // resized says whether partitions have grown and shrunk by so much in all that it
-// matters, or one by so much that it may not fit where it is moved: an eighth is
-// allowed for there.
-func resized(old, now map[string]map[int32]int64) bool {
+// matters, or one by so much that it may not fit where it is moved.
+func resized(old, now map[string]map[int32]int64, least int64) bool {
 	var sum, changed int64
 	outgrown := false
 	for topic, sizes := range old {
@@ -122,12 +122,35 @@ func resized(old, now map[string]map[int32]int64) bool {
 			outgrown = outgrown || size-was > max(was/8, 1<<30)
 		}
 	}
-	return outgrown || matters(changed, sum)
+	return outgrown || matters(changed, sum, least)
+}
+
+// regrown says whether the partitions' expected growth has changed by so much that it matters.
+func regrown(old, now cluster.NodeStatus, least int64) bool {
+	var sum, changed int64
+	for topic, sizes := range now.Bytes {
+		for index, size := range sizes {
+			was := cluster.GrowthOf(size, old.Growth[topic][index])
+			is := cluster.GrowthOf(size, now.Growth[topic][index])
+			sum += size + was
+			changed += max(was-is, is-was)
+		}
+	}
+	return matters(changed, sum, least)
+}
+
+// leastChange is how many bytes never matter: the balancer looks at 64 MiB, and moves at eighths of a disk.
+func leastChange(capacity int64) int64 {
+	const usual = 16 << 20
+	if capacity <= 0 {
+		return usual
+	}
+	return min(max(capacity/64, 1<<20), usual)
 }
 
 // matters says whether the balancer may decide otherwise since so many bytes have
-// changed by so many: it looks at tenths, and at 64 MiB.
-func matters(changed, of int64) bool { return max(changed, -changed) > max(of/20, 16<<20) }
+// changed by so many: it looks at tenths.
+func matters(changed, of, least int64) bool { return max(changed, -changed) > max(of/20, least) }
 
 // ReportStatus keeps the node's status key and its registration true, until ctx
 // ends.

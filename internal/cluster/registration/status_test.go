@@ -41,6 +41,14 @@ func TestStatusPace(t *testing.T) {
 		{name: "small sizes", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Bytes["t"][0] = 2000 }, after: 4 * time.Second, want: "56s"},
 		{name: "load", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.Load = 7 }, want: "1m0s, the registration alone"},
 		{name: "room on the disk", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.Room = 1 << 30 }, want: "10s, the registration alone"},
+		{name: "the disk's capacity", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.Capacity = 1 << 30 }, want: "10s, the registration alone"},
+		{name: "a paused move", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Paused = []uint64{7} }, want: "1s"},
+		{name: "growth", change: func(s *cluster.NodeStatus, _ *cluster.Node) {
+			s.Growth = map[string]map[int32]int64{"t": {0: 1 << 30}}
+		}, want: "10s"},
+		{name: "little growth", change: func(s *cluster.NodeStatus, _ *cluster.Node) {
+			s.Growth = map[string]map[int32]int64{"t": {0: 1}}
+		}, want: "never"},
 		{name: "a slow disk", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.SlowDiskMS = 7 }, want: "1s, the registration alone"},
 		{name: "sizes and a leadership", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Bytes["t"][0], s.Leads["t"][1] = 2000, 9 }, want: "200ms"},
 		{name: "the node's state", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.State = cluster.StateDraining }, after: time.Second, want: "0s"},
@@ -75,7 +83,7 @@ func TestOnePartitionGrows(t *testing.T) {
 		from, to int64
 		want     bool
 	}{{0, 1 << 30, false}, {0, 2 << 30, true}, {80 << 30, 89 << 30, false}, {80 << 30, 91 << 30, true}} {
-		if got := resized(sizes(c.from), sizes(c.to)); got != c.want {
+		if got := resized(sizes(c.from), sizes(c.to), leastChange(0)); got != c.want {
 			t.Errorf("from %d to %d bytes: %t", c.from, c.to, got)
 		}
 	}

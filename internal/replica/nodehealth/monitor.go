@@ -128,7 +128,7 @@ func (m *Monitor) Full() bool { return m.full.Load() }
 // FreeBytes is the free space at the last check.
 func (m *Monitor) FreeBytes() int64 { return m.Disks.Data.State().Free }
 
-// Room is how many bytes of replicas the node could take, or 0 if that is unknown.
+// Room is how many bytes are free above --min-free-disk, or 0 if that is unknown.
 func (m *Monitor) Room() int64 {
 	s := m.Disks.Data.State()
 	if s == (diskspace.State{}) {

@@ -10,7 +10,7 @@
 //	Queue       decides which writes share an entry                    queue.go
 //	maintainer  decides retention, compaction and expiry               maintenance.go
 //	snapshot    makes segments and a manifest durable                  snapshot.go
-//	stager      fetches a leader's segments in a snapshot transfer     stage.go
+//	stager      fetches a leader's segments in a snapshot transfer     stage*.go
 //	Compactor   carries out compactions                                compact.go
 //	Storage     verifies and repairs segments                          storage.go, repair.go
 //	Restorer    fills an empty partition from a backup                 restore.go

@@ -12,6 +12,8 @@ type Machine interface {
 	Partitions() []*Partition
 	// Size returns how many bytes the partitions' segments hold.
 	Size() int64
+	// Transfer describes the snapshot transfer that the replica is receiving. It does not block.
+	Transfer() Transfer
 	// CanSplit reports whether partitions can leave for another raft group. If so, this raft
 	// group's leader may no longer be theirs.
 	CanSplit() bool

@@ -62,6 +62,7 @@ type Partition struct {
 	dueEviction atomic.Pointer[dueEviction]
 	tierWriter  atomic.Uint32 // see Tier.Writer
 	writeTimes  writeTimes
+	activeSince atomic.Int64 // state.active.since, as Forecast has last seen it
 
 	// mu guards what readers see. publish copies it from the state.
 	mu          sync.Mutex

@@ -98,7 +98,7 @@ func newShard(cfg ShardConfig) (*Shard, error) {
 	s := &Shard{cfg: cfg, logger: cfg.Logger.With("shard", cfg.Index, "replica", cfg.Replica), epoch: -1}
 	s.partitions.Store(new(partitionSet))
 	s.group = newGroup(s, maxEntryBytes/itemOverhead, &s.cfg.Config, s.logger)
-	s.stager = stager{cfg: &s.cfg.Config, logger: s.logger}
+	s.stager = stager{cfg: &s.cfg.Config, logger: s.logger, arriving: s.group.arriving}
 	s.logAfter = func(index uint64) iter.Seq[*raft.Log] {
 		if g := s.Group(); g != nil {
 			return g.LogAfter(index)

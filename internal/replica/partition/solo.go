@@ -36,6 +36,7 @@ func newSolo(cfg Config) *Solo {
 	p := newPartition(cfg, &cfg)
 	s := &Solo{p: p, stager: stager{cfg: &cfg, logger: p.logger()}}
 	p.group = newGroup(s, 1, &cfg, s.stager.logger)
+	s.stager.arriving = p.group.arriving
 	return s
 }
 

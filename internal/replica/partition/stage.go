@@ -32,6 +32,9 @@ const (
 type stager struct {
 	cfg    *Config // the replica's configuration
 	logger *slog.Logger
+	// arriving is group.arriving.
+	arriving func() bool
+	state    transferState
 	// pins keep retention and compaction from removing live segments that the manifest names.
 	pins []*seglog.Pin
 	// complete has the manifest's segments, by partition directory, where the live log holds them all durably.
@@ -109,16 +112,28 @@ func pinLive(live []*Partition, targets []stageTarget) (pins []*seglog.Pin, byDi
 func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
 	ledger := s.cfg.Segments.Writer.Ledger()
 	promised, frees := s.cost(partitions, targets)
-	if err := ledger.Promise(promised, frees); err != nil {
-		return err
-	}
-	defer func() { ledger.Owe(-promised) }()
-	var mu sync.Mutex // guards promised, done and complete
-	var done, total int64
-	complete := make(map[string][]seglog.SegmentInfo)
+	var done, total, installed int64
 	for _, t := range targets {
 		total += bytesOf(t.log)
 	}
+	for _, p := range partitions {
+		installed += p.Size()
+	}
+	staged := max(total-promised-installed, 0)
+	s.state.staged.Store(staged)
+	yields := s.yields(promised, installed)
+	if yields {
+		if err := s.admitMove(promised); err != nil {
+			return err
+		}
+	}
+	if err := ledger.Promise(promised, frees); err != nil {
+		return err
+	}
+	s.state.pausedSince.Store(nil)
+	defer func() { ledger.Owe(-promised) }()
+	var mu sync.Mutex // guards promised, done and complete
+	complete := make(map[string][]seglog.SegmentInfo)
 	work, failed := errgroup.WithContext(context.Background())
 	work.SetLimit(stagedAtOnce)
 	for _, t := range targets {
@@ -128,6 +143,11 @@ func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map
 		read := func(base int64, b []byte, off int64) (int, error) {
 			if err := ctx.Err(); err != nil {
 				return 0, err
+			}
+			if yields {
+				if err := s.admitMove(0); err != nil {
+					return 0, err
+				}
 			}
 			mu.Lock()
 			settled := min(promised, int64(len(b)))
@@ -141,6 +161,7 @@ func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map
 			mu.Lock()
 			defer mu.Unlock()
 			done, reported = done+bytes-reported, bytes
+			s.state.staged.Store(max(done-installed, staged))
 			progress(done, total)
 		}
 		work.Go(func() error {
@@ -217,7 +238,10 @@ func (s *stager) release() {
 }
 
 // forget ends a transfer whose manifest is installed. The pins are void, since their logs are closed.
-func (s *stager) forget() { s.pins, s.complete = nil, nil }
+func (s *stager) forget() {
+	s.pins, s.complete = nil, nil
+	s.state.staged.Store(0)
+}
 
 func (s *stager) unpin(pins []*seglog.Pin) {
 	if err := closePins(pins); err != nil {

@@ -13,6 +13,7 @@
 //     committed after them.
 //   - A leader releases the entries that only refusing followers lack, once a snapshot covers them. Those followers
 //     remove the segments below its log start, and fetch the rest if it fits.
+//   - A new replica pauses before it takes the share that is left to producers (moves.go). A voter's transfer does not.
 //   - Segments, transfers, repairs, compaction and new log files stop at a floor. The embedded etcd's log files have 1
 //     MiB instead of 64 MB, so that one fits into it.
 //   - The write-ahead log keeps its own reserve, because pkg/replication works without a ledger. A node that has
@@ -79,10 +80,13 @@ type Ledger struct {
 	Dir string
 	// Due, if not nil, is signalled when writers have made a Measure worthwhile.
 	Due chan struct{}
+	// Stored, if not nil, returns the bytes of the node's replicas. Without it, moves are not limited.
+	Stored func() int64
 
 	promised, writing atomic.Int64
 	failed            atomic.Pointer[time.Time]
 	state             atomic.Pointer[State]
+	capacity          atomic.Pointer[capacity]
 	promising         sync.Mutex
 	countsInodes      atomic.Bool // the file system has reported free ones
 	created           atomic.Bool // see createsFiles
