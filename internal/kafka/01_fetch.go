@@ -29,6 +29,7 @@ import (
 // session in an order in which whoever was given records comes last the next
 // time. The first that has data gives at least one batch, however large; apart
 // from that neither partition_max_bytes, max_bytes nor our own limit is passed.
+// Batches without records do not count as that one: 01_fetch_empty.go.
 //
 // Waiting: with less than min_bytes over all partitions and no error the request
 // is parked until something changes (01_fetch_wait.go), at most for max_wait. Whole
@@ -51,13 +52,14 @@ type fetchOp struct {
 	maxBytes int           // what the client and our limits allow
 	minBytes int
 	counted  int // bytes of outgoing memory held for data
+	empty    int // of those, the bytes of partitions that have only batches without records
 
 	held     bool             // the last pass left a partition alone whose election is under way
 	more     bool             // the last pass left records behind that can be read
 	hasty    bool             // elections are not waited for any more
 	late     bool             // max_wait is over
 	election <-chan time.Time // the end of the wait for elections; nil until there is one
-	backoff  <-chan time.Time // the end of the wait after a storage error; nil until there is one
+	backoff  <-chan time.Time // the end of the wait after a storage error or empty batches; nil until there is one
 
 	session *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
 	makes   bool          // a session is to be made of the partitions
@@ -215,9 +217,11 @@ func (op *fetchOp) pass() bool {
 		op.dropData()
 		o.add(-granted)
 		total = 0
+		op.empty = 0
 	}
 	op.counted = total
-	return !op.held && (urgent || total >= op.minBytes || total > 0 && op.more)
+	useful := total - op.empty
+	return !op.held && (urgent || useful >= op.minBytes || useful > 0 && op.more)
 }
 
 // readAll reads at most maxBytes, and beyond that for the sake of the first
@@ -226,6 +230,7 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 	op.held, op.more = false, false
 	pass := op.s.passes.Add(1)
 	op.missed = nil
+	op.empty = 0
 	for _, p := range op.parts {
 		if p.topic.authorize(op.x, pass) != nil {
 			urgent, p.quiet = true, false
@@ -254,9 +259,12 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 			continue
 		}
 		left := max(maxBytes-total, 0)
-		p.read(op, min(int(max(p.maxBytes, 0)), left), minOne && total == 0)
+		p.read(op, min(int(max(p.maxBytes, 0)), left), minOne && total == op.empty)
 		if p.data != nil {
 			total += p.data.Len()
+			if p.empty {
+				op.empty += p.data.Len()
+			}
 		} else if total > 0 && left < int(p.maxBytes) && p.more() {
 			maxBytes = total // full: the others are not looked for on the disk
 		}

@@ -87,6 +87,7 @@ type fetchPart struct {
 	preferred int32 // the broker to read from instead; -1 for none
 	quiet     bool  // there was nothing to read, up to the end
 	pending   bool  // its records are being downloaded
+	empty     bool  // data has only batches without records
 	held      bool  // it was not looked at: its election is under way
 
 	bell    chan struct{} // of the fetch or session
@@ -149,6 +150,7 @@ func (p *fetchPart) leaveAlone() {
 func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	p.err, p.data, p.divergent, p.leading, p.preferred, p.quiet = nil, nil, false, true, -1, false
 	p.committed = op.req.IsolationLevel == readCommitted
+	p.empty = false
 	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Committed: p.committed}
 	// A backup asks for offsets N and N-1 together, and takes records for N-1 alone as proof of the end.
 	if p.pending = op.missed != nil && op.missed[topicPartition{p.topic.name, p.index}]; p.pending {
@@ -187,6 +189,9 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	if p.data != nil && (p.err != nil || p.data.Len() == 0) {
 		p.data.Release()
 		p.data = nil
+	}
+	if p.data != nil {
+		p.readOnToRecord(reading, op.s.opts.Limits.MaxFetchBytes)
 	}
 	p.quiet = p.err == nil && !p.divergent && p.offset >= p.readable()
 }

@@ -43,6 +43,9 @@ func (op *fetchOp) park(ctx context.Context, timeout <-chan time.Time) {
 		} else if op.backoff == nil && p.storageFailed() {
 			op.backoff = time.After(storageBackoff)
 		}
+		if op.backoff == nil && p.empty && !p.pending {
+			op.backoff = time.After(emptyPause)
+		}
 	}
 	for {
 		var changed <-chan struct{}
