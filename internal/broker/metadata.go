@@ -145,13 +145,16 @@ func (b *Broker) ControllerID() int32 {
 	return -1
 }
 
-// Brokers are the nodes that are registered in etcd, and those that this one can
-// reach. While etcd is away only retired nodes are left out: a client that was told of a node
+// Brokers are the nodes that are registered in etcd, and those that this one can reach, unless they are known not to
+// answer clients. While etcd is away, all but retired nodes count as registered: a client that was told of a node
 // cut off from the others, and of no other, would never get away from it.
 func (b *Broker) Brokers(listener string) []kafka.Broker {
 	var brokers []kafka.Broker
 	v, connected := b.Store.View(), b.Store.Connected()
 	for _, node := range b.Peers.All() {
+		if b.Monitor.Unlisted(node.Node) {
+			continue
+		}
 		if _, registered := v.Nodes[node.Node]; (connected || b.Peers.IsRetired(node.Node)) && !registered && !b.Monitor.Serving(node.Node) {
 			continue
 		}
@@ -297,6 +300,9 @@ func (b *Broker) leaderOr(v *cluster.View, topic string, id peers.PartitionID, c
 
 // serves says whether clients can use a node, as far as anybody knows.
 func (b *Broker) serves(node int32) bool {
+	if b.Monitor.Unlisted(node) {
+		return false
+	}
 	return b.Peers.Alive(node) || b.Monitor.WitnessesOf(node) != nodehealth.Witnesses{}
 }
 

@@ -219,9 +219,6 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		*pooled = frame
 		buffers.put(pooled)
 	}
-	if c.srv.steppedAside.Load() && !servedAside(a, req) {
-		return errSuspended
-	}
 	if administrative(a, req) {
 		x.change = req
 	}

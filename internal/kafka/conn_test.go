@@ -296,24 +296,6 @@ func TestAcksZero(t *testing.T) {
 	c.closed()
 }
 
-func TestAsideAnswersOnlyForCoordinators(t *testing.T) {
-	r := newRig(t, nil)
-	r.srv.SetAside(true)
-	c := r.dial()
-	c.send(&kmsg.ApiVersionsRequest{ClientSoftwareName: "librdkafka", ClientSoftwareVersion: "2.0.2"}, 3)
-	c.closed()
-
-	c = r.dial()
-	ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{ClientSoftwareName: "kgo", ClientSoftwareVersion: "1.20.0"}, 3)
-	ask[*kmsg.HeartbeatResponse](c, kmsg.NewPtrHeartbeatRequest(), 4)
-	ask[*kmsg.EndTxnResponse](c, kmsg.NewPtrEndTxnRequest(), 3)
-	c.send(kmsg.NewPtrMetadataRequest(), 9)
-	c.closed()
-
-	r.srv.SetAside(false)
-	ask[*kmsg.MetadataResponse](r.dial(), kmsg.NewPtrMetadataRequest(), 9)
-}
-
 // A connection that ends before its first answer, that to ApiVersions aside, is
 // reset: clients take an orderly end there for wrong security settings.
 func TestClosedBeforeTheFirstAnswer(t *testing.T) {

@@ -30,6 +30,8 @@ import (
 type Listener struct {
 	Name string
 	Net  net.Listener
+	// Port is the socket below Net. Without one, a suspended server resets each new connection.
+	Port Port
 	// Advertised is what the node tells clients while the backend does not
 	// list any broker for this listener. Host and port; may be empty.
 	Advertised string
@@ -227,8 +229,6 @@ type Server struct {
 
 	ctx    context.Context // of connections; ends when Close gives up waiting
 	cancel context.CancelFunc
-
-	steppedAside atomic.Bool // see SetAside
 
 	mu        sync.Mutex
 	conns     map[*conn]struct{}

@@ -3,8 +3,6 @@ package kafka
 import (
 	"errors"
 	"net"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var errSuspended = errors.New("the node can't serve now")
@@ -12,37 +10,42 @@ var errSuspended = errors.New("the node can't serve now")
 // lingerer is a TCP connection, with or without TLS.
 type lingerer interface{ SetLinger(seconds int) error }
 
-// Suspend cuts all connections, and new ones as they come, until Resume: clients
-// turn to the other nodes at once instead of waiting for answers that this one
-// can't give. What they had sent may still take effect.
+// A Port is a listening socket that can be closed for a while. The Accept of its Listener waits meanwhile.
+// Both methods are idempotent.
+type Port interface {
+	Shut()
+	Reopen() error
+}
+
+// Suspend closes the ports and cuts all connections until Resume, so that clients treat the node as one that is off.
+// To accept connections and end them is not enough: franz-go keeps a coordinator for as long as that accepts them.
+// What clients had sent may still take effect.
 func (s *Server) Suspend() {
 	s.mu.Lock()
 	s.suspended = true
 	s.mu.Unlock()
+	for _, l := range s.opts.Listeners {
+		if l.Port != nil {
+			l.Port.Shut()
+		}
+	}
 	for _, c := range s.open() {
 		c.abort(errSuspended)
 	}
 }
 
-// SetAside says whether the node has stepped aside and leads nothing. Meanwhile a request that
-// servedAside does not list ends its connection, and the client turns to another node.
-func (s *Server) SetAside(aside bool) { s.steppedAside.Store(aside) }
-
-// servedAside reports whether req is part of a login, or meant for a coordinator. Those need the answer
-// NOT_COORDINATOR: franz-go keeps its coordinator for as long as that accepts connections.
-func servedAside(a *api, req kmsg.Request) bool {
-	switch req := req.(type) {
-	case *kmsg.ApiVersionsRequest:
-		// librdkafka must fail here: it repeats a request for metadata on the first node that greets it.
-		return req.ClientSoftwareName == "kgo" || req.ClientSoftwareName == OwnSoftware
-	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest,
-		*kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.TxnOffsetCommitRequest,
-		*kmsg.EndTxnRequest, *kmsg.DescribeTransactionsRequest:
-		return true
-	case *kmsg.InitProducerIDRequest:
-		return req.TransactionalID != nil
+// Resume lets clients come again. After an error, some ports are still closed, and it may be called again.
+func (s *Server) Resume() error {
+	s.mu.Lock()
+	s.suspended = false
+	s.mu.Unlock()
+	var err error
+	for _, l := range s.opts.Listeners {
+		if l.Port != nil {
+			err = errors.Join(err, l.Port.Reopen())
+		}
 	}
-	return a.grouped
+	return err
 }
 
 // reset makes the coming Close of a connection a reset instead of an orderly end.
@@ -55,13 +58,6 @@ func reset(nc net.Conn) {
 	if tc, ok := nc.(lingerer); ok {
 		tc.SetLinger(0)
 	}
-}
-
-// Resume lets clients come again.
-func (s *Server) Resume() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.suspended = false
 }
 
 // orderly takes reset back: what is still to be sent is not lost by Close.

@@ -44,12 +44,15 @@ func (n *Node) listen() error {
 		if err != nil {
 			return err
 		}
-		n.onClose("Kafka listener", closeOnce(ln))
+		port := newKafkaPort(ln, n.cfg.Listen)
+		n.onClose("Kafka listener", closeOnce(port))
 		advertise, err := advertised(l.Advertise, ln.Addr())
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		n.kafkaLns = append(n.kafkaLns, n.kafkaListener(ln, l, advertise))
+		listener := n.kafkaListener(port, l, advertise)
+		listener.Port = port
+		n.kafkaLns = append(n.kafkaLns, listener)
 	}
 	if n.cfg.KafkaGatewayAddr == "" {
 		return nil

@@ -69,6 +69,7 @@ func (n *Node) openServers() error {
 	}
 	n.onStop("Kafka server", n.kafka.Close)
 	n.onStop("consumer groups", quietly(n.groups.Close)) // answers members that wait for others
+	n.onStop("listing as a broker", quietly(n.monitor.Leave))
 	if err := n.openForwarder(); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,10 +30,15 @@ type admin struct {
 
 func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error) {
 	open := func(ctx context.Context, addr string) (net.Conn, error) {
-		if addr == self {
-			return own(), nil
+		if addr != self {
+			return others(ctx, addr)
 		}
-		return others(ctx, addr)
+		conn := own()
+		// A suspended server has closed the pipe already. Only a failed dial makes the client look for another coordinator.
+		if err := conn.SetDeadline(time.Time{}); err != nil {
+			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+		}
+		return conn, nil
 	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(self), kgo.ClientID("http"),

@@ -18,11 +18,10 @@
 //     waited for peers could block a whole cluster.
 //   - What a node cannot tell is neither a veto nor an answer. A failed probe of the store abstains from an eviction,
 //     and a segment that cannot be read counts as corrupt, whatever the error.
-//   - A node with outdated metadata or a hanging file operation closes Kafka connections once it leads nothing, except
-//     to say NOT_COORDINATOR. It answers ApiVersions only for franz-go's software name and our own: franz-go keeps a
-//     coordinator that accepts connections, and librdkafka keeps a bootstrap node that answers. A retriable error is
-//     not enough, because tools such as kcat give up at the first one. Forwarding the request to a peer would need a
-//     new message and feature level.
+//   - A node with outdated metadata or a hanging file operation closes its Kafka ports once it leads nothing, and the
+//     others stop listing it. Less is not enough: franz-go keeps a coordinator that accepts connections, librdkafka
+//     keeps a bootstrap node that answers, and tools such as kcat give up at the first retriable error. Forwarding
+//     the request to a peer would need a new message and feature level.
 //   - A controller steps aside by letting its lease expire, because it may be unable to resign. It does so only while
 //     all its peers are registered, so an outage of etcd's writes costs one lease.
 package leadership

@@ -110,12 +110,16 @@ func (m *Monitor) followOutages(now time.Time) {
 func (m *Monitor) hearReport(from int32, msg []byte) ([]byte, error) {
 	_, err := m.slow.hear(from, msg)
 	m.slow.mu.Lock()
+	closed := m.slow.peers[from].Closed
 	if s := m.slow.peers[from].Space; s != nil && *s != m.Disks.of(from) {
 		notify(m.Disks.Data.Due)
 	}
 	m.slow.mu.Unlock()
 	if w := m.condition.witness.Load(); w != nil && len(*w) > 0 {
 		m.followOutages(time.Now()) // clients must not be sent to a node that has just died
+	}
+	if m.Unlisted(from) || slices.ContainsFunc(closed, func(node int32) bool { return !m.Unlisted(node) }) {
+		m.followUnlisted(time.Now())
 	}
 	return nil, err
 }

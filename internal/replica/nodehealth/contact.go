@@ -128,9 +128,8 @@ func (m *Monitor) takeCensus(v *cluster.View) census {
 	c := census{present: 1 + len(all), etcd: m.Store.Connected() && v.Source == cluster.SourceEtcd && v.Frozen == ""}
 	for _, peer := range slices.DeleteFunc(all, m.InContact) {
 		c.present--
-		_, heard := m.conditionOf(peer)
 		switch _, registered := v.Nodes[peer]; {
-		case m.Host.Net().Stopped(peer) && !heard && m.WitnessesOf(peer) == Witnesses{}:
+		case m.seenToStop(peer):
 		case registered:
 			c.missing++
 			c.registered++
@@ -141,6 +140,12 @@ func (m *Monitor) takeCensus(v *cluster.View) census {
 		}
 	}
 	return c
+}
+
+// seenToStop reports whether a peer's process has ended, and nothing shows that it runs again.
+func (m *Monitor) seenToStop(peer int32) bool {
+	_, heard := m.conditionOf(peer)
+	return m.Host.Net().Stopped(peer) && !heard && m.WitnessesOf(peer) == Witnesses{}
 }
 
 func (c *contact) holds(v *cluster.View, node int32) bool {

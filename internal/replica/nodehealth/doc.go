@@ -23,12 +23,21 @@
 // It does so only while at least as many others serve without such a problem. So an outage of etcd for all
 // nodes moves no clients, unless a few nodes had missed a change before it.
 //
-// Once it leads nothing, the node closes Kafka connections, except to tell a group's member or a
-// transactional producer NOT_COORDINATOR. A node that has missed a change, or has lost etcd while others
-// have not, answers LEADER_NOT_AVAILABLE for topics that it does not know.
+// Once it leads nothing, the node closes its Kafka ports and connections. A node that has missed a
+// change, or has lost etcd while others have not, answers LEADER_NOT_AVAILABLE for topics that it does not know.
 //
 // A controller that steps aside lets its lease expire, so that another node takes over. So does one that
 // alone cannot read or write etcd.
+//
+// # Which nodes are listed as brokers
+//
+// A node tells its peers when it closes its Kafka ports: because it has stepped aside, its disk hangs, or it
+// stops. They pass that on, for a peer that does not hear it. A node that was seen to end is unlisted once its
+// last report is stale. Without etcd, a majority also unlists a node that nobody has reached for a lease's time.
+// An unlisted node is an offline replica, and is named as no leader, coordinator or controller.
+//
+// A node that starts is listed once it is connected to its peers. Its port is open by then, and clients wait
+// there for a few seconds at most.
 //
 // # The last space on a disk
 //

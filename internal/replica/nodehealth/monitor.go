@@ -67,12 +67,11 @@ type Options struct {
 	EtcdFaults func() []health.EtcdFault
 }
 
-// kafkaServer is what must stop serving while the disk hangs.
+// kafkaServer is what must stop serving while the disk hangs, or the node has stepped aside.
 type kafkaServer interface {
 	Divert(elsewhere func(topic string, index int32) bool)
 	Suspend()
-	Resume()
-	SetAside(aside bool)
+	Resume() error
 }
 
 // Monitor measures a node's disk, links and replicas, and exchanges the results with its peers.
@@ -85,6 +84,7 @@ type Monitor struct {
 	lags      lags
 	condition condition
 	contact   contact
+	listing   listing
 	stuck     atomic.Bool // the disk of the write-ahead log hangs
 }
 
@@ -93,22 +93,25 @@ func New(opts Options) (*Monitor, error) {
 	m := &Monitor{Options: opts}
 	m.reportNow = make(chan struct{}, 1)
 	opts.Host.Net().Watch(func(ev raftnet.PeerEvent) {
-		if ev.Up && m.Disks.of(m.Self).Level > diskspace.Ample {
+		if ev.Up && (m.Disks.of(m.Self).Level > diskspace.Ample || m.listing.closed.Load()) {
 			notify(m.reportNow)
 		}
+		m.followUnlisted(time.Now())
 	})
 	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
 	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }
 
 // Run measures until ctx ends. While the disk hangs, server sends clients to the partitions'
-// new leaders, and then stops answering.
-func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
+// new leaders, and then stops answering. Run fails if server cannot resume afterwards.
+func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	wg.Go(func() { m.watchSpace(ctx) })
 	wg.Go(func() { m.watchSlowDisk(ctx) })
-	m.watchDisk(ctx, server, ledElsewhere)
+	return m.watchDisk(ctx, server, ledElsewhere)
 }
 
 // Stalled says whether the disk of the write-ahead log hangs.

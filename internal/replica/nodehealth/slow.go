@@ -53,6 +53,8 @@ type diskReport struct {
 	// Behind is how far the worst of the receiver's replicas is behind what the
 	// sender leads; less than leastLag is 0.
 	Behind int64 `json:"behind_ms,omitempty"`
+	// Closed are the nodes that refuse Kafka clients: the sender, and the peers that have told it so themselves.
+	Closed []int32 `json:"closed,omitempty"`
 
 	health.Condition
 }
@@ -229,11 +231,20 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 		}
 		own.Condition = m.measureCondition(now, write, stalls.percent(now, m.Disks.Scheduler().Stalled()))
 		m.measureLags(now)
+		m.followUnlisted(now)
 		m.sendReport(own)
 	}
 }
 
 func (m *Monitor) sendReport(own diskReport) {
+	m.listing.sending.Lock()
+	defer m.listing.sending.Unlock()
+	m.sendReportLocked(own)
+}
+
+func (m *Monitor) sendReportLocked(own diskReport) {
+	m.listing.sent = &own
+	own.Closed = m.closedAtFirstHand(time.Now())
 	for _, peer := range m.Peers.Peers() {
 		own.Behind = 0
 		if b := m.lags.of(peer).behind; b >= leastLag {

@@ -23,28 +23,34 @@ const (
 
 // watchDisk turns clients away while the disk hangs, and while the node has stepped aside and leads
 // nothing. Some clients give up at the first node that does not know their topic, but all avoid one that is off.
-func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
+func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) error {
 	look := time.NewTimer(0)
 	defer look.Stop()
 	var since time.Time // the disk hangs
-	suspended := false
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-look.C:
 		}
 		m.Watchdog.Beat("disk", watchdog.Timeout)
 		if left := m.Host.HealthyFor(); left > 0 {
-			look.Reset(left)
 			if !since.IsZero() {
 				m.Logger.Info("the disk responds again", "after", time.Since(since).Round(time.Millisecond))
-				since, suspended = time.Time{}, false
+				since = time.Time{}
 				m.stuck.Store(false)
 				m.Changes.Notify()
-				server.Resume()
 			}
-			server.SetAside(m.Aside(m.Self) && m.Leaders.Count() == 0)
+			aside := m.Aside(m.Self)
+			if aside && m.Leaders.Count() == 0 {
+				m.closeToClients(server)
+			} else if err := m.openToClients(server); err != nil {
+				return err
+			}
+			if aside || m.listing.closed.Load() {
+				left = diskCheck // it may have to lead again
+			}
+			look.Reset(left)
 			continue
 		}
 		look.Reset(diskCheck)
@@ -54,7 +60,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 			m.Changes.Notify() // sessions find their partitions anew
 			m.Logger.Error("the disk hangs; this node stops responding until it recovers", "do", "check the disk", "dir", m.SlowDir())
 		}
-		if suspended {
+		if m.listing.closed.Load() {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, diskCheck)
@@ -62,8 +68,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 		cancel()
 		server.Divert(ledElsewhere)
 		if time.Since(since) >= suspendAfter {
-			suspended = true
-			server.Suspend()
+			m.closeToClients(server)
 		}
 	}
 }

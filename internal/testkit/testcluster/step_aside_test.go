@@ -125,7 +125,7 @@ func TestCutOffNodeSendsClientsAway(t *testing.T) {
 		}
 	}
 
-	o.Etcd.Stop() // now every node lists node 3 as a broker
+	o.Etcd.Stop()
 	o.stayReady(1, 2)
 	produce(o.Member(3).Node.KafkaGatewayAddr(), "later", 0)
 	o.Network.Heal(3, 1)
