@@ -8,7 +8,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // Refusals of a deletion. The errors that wrap them name the remedy.
@@ -80,21 +79,16 @@ func (s *Store) CurrentTopics(ctx context.Context) *View {
 	return s.View()
 }
 
-// topicDefaults returns the settings for all nodes.
-func (v *View) topicDefaults() config.Brokers {
-	return config.Brokers{{Source: config.DynamicDefaultBroker, Values: v.Configs[0].Config, Level: v.Level.Level}}
-}
-
 // checkKeepsRecords refuses an operator's put that would let a protected topic lose records. Nobody counts them here.
-func checkKeepsRecords(name string, last, next Topic, defaults config.Brokers) error {
+func checkKeepsRecords(name string, last, next Topic, defaults topicDefaults) error {
 	if last.ID == "" { // a new topic has none
 		return nil
 	}
-	before := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: last.Config}}
-	after := losses.State{Brokers: defaults, Topics: map[string]losses.Settings{name: next.Config}}
-	for _, l := range losses.Between(before, after) {
-		if l.Protected {
-			return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}}, wait for topic_id, and protect it only after the change`, l, config.DeletionProtection)
+	for _, inherited := range defaults {
+		for _, l := range retentionLosses(name, overlay(inherited, last.Config), overlay(inherited, next.Config)) {
+			if l.Protected {
+				return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}}, wait for topic_id, and protect it only after the change`, l, config.DeletionProtection)
+			}
 		}
 	}
 	return nil

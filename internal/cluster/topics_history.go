@@ -11,8 +11,6 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // maxOverwritten bounds the reads of one key's history.
@@ -67,7 +65,7 @@ func (f *Fenced) walkBack(ctx context.Context, kv *mvccpb.KeyValue, visit func(*
 }
 
 // merge combines the overwritten puts into one, and says why it has left any out.
-func (h topicHistory) merge(name string, defaults config.Brokers) (merged typedTopic, skipped error) {
+func (h topicHistory) merge(name string, defaults topicDefaults) (merged typedTopic, skipped error) {
 	if h.truncated {
 		skipped = errors.New("the key's history is compacted or too long")
 	}

@@ -10,7 +10,7 @@ var knownTopic = Topic{ID: "id", Partitions: 3, ReplicationFactor: 3, Placed: 3,
 func TestCompleteTopic(t *testing.T) {
 	f := func(last Topic, value, want string) {
 		t.Helper()
-		topic, _, err := completeTopic("t", []byte(value), last, nil)
+		topic, _, err := completeTopic("t", []byte(value), last, new(View).topicDefaults())
 		got, _ := Encode(topic)
 		if err != nil {
 			got = []byte(err.Error())
@@ -48,7 +48,7 @@ func TestCompleteTopic(t *testing.T) {
 func FuzzCompleteTopic(f *testing.F) {
 	f.Add([]byte(`{"partitions":4,"placed":0,"config":{"retention.ms":"7d"},"replicas":{"0":[1]}}`))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		got, _, err := completeTopic("t", value, knownTopic, nil)
+		got, _, err := completeTopic("t", value, knownTopic, new(View).topicDefaults())
 		if err == nil && (got.ID != knownTopic.ID || got.Placed != knownTopic.Placed || got.Partitions < knownTopic.Partitions || got.check() != nil) {
 			t.Fatalf("%s makes %+v", value, got)
 		}

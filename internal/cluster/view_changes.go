@@ -95,6 +95,9 @@ func onlySettingsDiffer(old, next Topic) bool {
 	if old.Unshared() != next.Unshared() || withoutUnits(next.Config) != nil { // the controller converts units
 		return false
 	}
+	if old.remembersDefaults() != next.remembersDefaults() {
+		return false
+	}
 	old.Config, old.ModRevision = next.Config, next.ModRevision
 	return reflect.DeepEqual(old, next)
 }

@@ -95,6 +95,9 @@ func (e effective) does(policy string) bool {
 	return slices.Contains(config.Items(e.ofTopic("cleanup.policy")), policy)
 }
 
+// Retention are the settings in recordLosses that a topic can inherit.
+var Retention = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"}
+
 // recordLosses has the rules that delete records.
 func recordLosses(topic string, before, after effective) (all []Loss) {
 	protected := config.Protected(before.own) || config.Protected(after.own)

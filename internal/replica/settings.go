@@ -18,11 +18,7 @@ import (
 // BrokerConfigs are the layers of a node's own configuration in a view. static
 // is what its flags say.
 func BrokerConfigs(v *cluster.View, node int32, static map[string]string) config.Brokers {
-	return config.Brokers{
-		{Source: config.DynamicBroker, Values: v.Configs[node].Config, Level: v.Level.Level},
-		{Source: config.DynamicDefaultBroker, Values: v.Configs[0].Config, Level: v.Level.Level},
-		{Source: config.StaticBroker, Values: static},
-	}
+	return append(v.BrokerLayers(node), config.Layer{Source: config.StaticBroker, Values: static})
 }
 
 // baseSettings are the settings of topics that have set nothing, as long as the
@@ -75,7 +71,7 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	if !known {
 		s.CleanupDelete, s.CleanupCompact = false, false
 	}
-	for name, value := range withAliases(t.Config) {
+	for name, value := range withAliases(v.KeepInherited(t).Config) {
 		d, ok := config.Topic(name)
 		if ok && d.Check(value) != nil {
 			value, ok = removesNothing[name]

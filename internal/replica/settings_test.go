@@ -163,3 +163,16 @@ func TestInternalSegmentsFollowTheVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestProtectedTopicDoesNotWaitForTheController(t *testing.T) {
+	r := &Manager{self: 2, maxBatch: 1 << 20}
+	v := &cluster.View{
+		Configs: map[int32]cluster.BrokerConfig{2: {Config: map[string]string{"log.retention.ms": "1"}}},
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{
+			"ledger": {Config: map[string]string{"deletion.protection.enable": "true"}, Inherited: map[string]string{"retention.ms": "-1"}},
+		}),
+	}
+	if got := r.Settings(v, "ledger").RetentionTime; got != -1 {
+		t.Errorf("the retention is %v", got)
+	}
+}

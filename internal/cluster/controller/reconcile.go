@@ -135,6 +135,9 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	if rev, err := t.fenced.RewriteHandWritten(ctx, view); rev > 0 || err != nil {
 		return rev, err
 	}
+	if rev, err := t.fenced.StoreInherited(ctx, view); rev > 0 || err != nil {
+		return rev, err
+	}
 	var changes []Change
 	blocked := map[string]bool{}
 	var obstacle error
