@@ -2,10 +2,19 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
+
+// ErrEtcdUnchecked is the result of Check if it has found no fault, but could not reach the etcd that it has to try.
+// The node would start.
+var ErrEtcdUnchecked = errors.New("etcd could not be read, so it is unknown whether it serves anybody, which the node would refuse")
 
 // Check returns what Serve would refuse in these settings, or New with the zero Join. Beyond Validate, it finds where
 // the node would listen, and tries whether the etcd of a secured node serves anybody. It changes nothing, so
@@ -31,5 +40,31 @@ func Check(ctx context.Context, cfg Config, j Join) error {
 	if err := c.refuseAnonymousEtcd(ctx); err != nil {
 		return err
 	}
-	return c.refuseOpenEtcd(ctx, c.Etcd.Endpoints, openEtcdTimeout)
+	if err := c.refuseOpenEtcd(ctx, c.Etcd.Endpoints, openEtcdTimeout); err != nil {
+		return err
+	}
+	if !c.needsClosedEtcd() || !etcdclient.Target(c.Etcd).UsesPorts() {
+		return nil
+	}
+	if err := c.readEtcd(ctx); err != nil {
+		return fmt.Errorf("%w: %w", ErrEtcdUnchecked, err)
+	}
+	return nil
+}
+
+// readEtcd tells an etcd that has refused an anonymous client from one that is down.
+func (c *Config) readEtcd(ctx context.Context) error {
+	keys, err := cluster.NewKeys(c.Etcd.Prefix, c.Cluster)
+	if err != nil {
+		return err
+	}
+	client, err := etcdclient.Dial(etcdclient.Target(c.Etcd), c.SessionTTL)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := dial.WithTimeout(ctx, openEtcdTimeout)
+	defer cancel()
+	_, err = client.Get(ctx, keys.Meta())
+	return err
 }

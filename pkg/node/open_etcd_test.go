@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"os"
@@ -52,6 +53,11 @@ func TestSecuredNodeRefusesALoginThatEtcdIgnores(t *testing.T) {
 	noError(t, node.Check(t.Context(), s.cfg, s.join))
 	s.start()
 	s.clusterID()
+
+	etcd.Stop()
+	if err := node.Check(t.Context(), s.cfg, s.join); !errors.Is(err, node.ErrEtcdUnchecked) {
+		t.Errorf("while etcd is down: %v", err)
+	}
 }
 
 func TestFirstSecuredStartRefusesAnOpenEtcdThatComesLate(t *testing.T) {

@@ -25,6 +25,19 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
+type checkResult struct {
+	Valid     bool   `json:"valid"`
+	Unchecked string `json:"unchecked,omitempty"`
+}
+
+func (r checkResult) print(w io.Writer) {
+	if r.Unchecked == "" {
+		fmt.Fprintln(w, "the settings are valid")
+		return
+	}
+	fmt.Fprintf(w, "no fault was found, but the check is incomplete: %s\n", r.Unchecked)
+}
+
 func newConfigCheck() *cobra.Command {
 	var (
 		flags  nodeFlags
@@ -49,10 +62,13 @@ writes nothing, so the node may be running. It does not read the variables of a 
 			if err == nil {
 				err = cmdutil.Explain(flags.check(cmd.Context()), from)
 			}
-			if err != nil {
+			result := checkResult{Valid: true}
+			if errors.Is(err, node.ErrEtcdUnchecked) { // no failure, because a restart does not need etcd
+				result.Unchecked = err.Error()
+			} else if err != nil {
 				return exitcode.Invalid(err)
 			}
-			return output.Render(cmd, format, map[string]bool{"valid": true}, func(w io.Writer) { fmt.Fprintln(w, "the settings are valid") })
+			return output.Render(cmd, format, result, result.print)
 		},
 	}
 	flags.bind(cmd.Flags())

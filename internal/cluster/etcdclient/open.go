@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -45,6 +46,12 @@ func (e Target) FindOpen(ctx context.Context) string {
 		}
 		return e.openAt(ctx, url)
 	})
+}
+
+// UsesPorts reports whether FindOpen has anything to try, which a Unix socket is not.
+func (e Target) UsesPorts() bool {
+	hasPort := func(url string) bool { return !isSocket(url) }
+	return e.DiscoverySRV != "" || slices.ContainsFunc(e.Endpoints, hasPort)
 }
 
 // openAt returns url if it is beyond loopback, and any of its addresses serves an anonymous read.
