@@ -11,6 +11,8 @@
 //	features_test.go      what a client does alone; admin_test.go, group_test.go: the others
 //	transactions_test.go  transactions, also through a gateway; kip848_test.go: the new group protocol
 //	failover_test.go      every client while every node is killed once
+//	listed_test.go        every client lists topics and groups while a node refuses clients; faults_test.go: its faults
+//	compacted_test.go     clients read a compacted topic whose markers and tombstones have expired
 //	churn_test.go         ten members of three clients, killed, paused and added
 //	scale_test.go         many topics and groups, by the admin calls of two clients
 //	security_test.go      every client with every way to log in, and with a wrong secret

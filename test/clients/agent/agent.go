@@ -48,7 +48,7 @@ type Job struct {
 	Time       int64             `json:"time"`       // milliseconds; -1: the end, -2: the beginning
 	Codec      string            `json:"codec"`      // none, gzip, snappy, lz4, zstd; "": none
 	Idempotent bool              `json:"idempotent"` //
-	MaxBytes   int               `json:"max_bytes"`  // of a message; 0: the client's default
+	MaxBytes   int               `json:"max_bytes"`  // of a message, or of a partition in a fetch by kafkajs; 0: the client's default
 	Records    []Record          `json:"records"`    //
 	Config     map[string]string `json:"config"`     // of a topic
 	Group      string            `json:"group"`      //

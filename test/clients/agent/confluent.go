@@ -25,6 +25,7 @@ var confluent = Client{
 	"describe_config":   confluentAdmin(confluentDescribeConfig),
 	"alter_config":      confluentAdmin(confluentAlterConfig),
 	"delete_records":    confluentAdmin(confluentDeleteRecords),
+	"list_topics":       confluentAdmin(confluentListTopics),
 	"list_groups":       confluentAdmin(confluentListGroups),
 	"describe_group":    confluentAdmin(confluentDescribeGroup),
 	"delete_group":      confluentAdmin(confluentDeleteGroup),

@@ -91,6 +91,19 @@ func confluentDeleteRecords(ctx context.Context, adm *kafka.AdminClient, j Job) 
 	return Event{}, err
 }
 
+func confluentListTopics(_ context.Context, adm *kafka.AdminClient, _ Job) (Event, error) {
+	const timeoutMS = 30_000
+	m, err := adm.GetMetadata(nil, true, timeoutMS)
+	if err != nil {
+		return Event{}, err
+	}
+	var e Event
+	for name := range m.Topics {
+		e.Names = append(e.Names, name)
+	}
+	return e, nil
+}
+
 func confluentListGroups(ctx context.Context, adm *kafka.AdminClient, _ Job) (Event, error) {
 	r, err := adm.ListConsumerGroups(ctx)
 	var e Event

@@ -22,6 +22,7 @@ var franz = Client{
 	"describe_config":   franzAdmin(franzDescribeConfig),
 	"alter_config":      franzAdmin(franzAlterConfig),
 	"delete_records":    franzAdmin(franzDeleteRecords),
+	"list_topics":       franzAdmin(franzListTopics),
 	"list_groups":       franzAdmin(franzListGroups),
 	"describe_group":    franzAdmin(franzDescribeGroup),
 	"delete_group":      franzAdmin(franzDeleteGroup),

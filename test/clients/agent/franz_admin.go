@@ -111,6 +111,11 @@ func franzDeleteRecords(ctx context.Context, adm *kadm.Client, j Job) (Event, er
 	return Event{}, err
 }
 
+func franzListTopics(ctx context.Context, adm *kadm.Client, _ Job) (Event, error) {
+	topics, err := adm.ListTopics(ctx)
+	return Event{Names: topics.Names()}, err
+}
+
 func franzListGroups(ctx context.Context, adm *kadm.Client, j Job) (Event, error) {
 	gs, err := adm.ListGroups(ctx)
 	return Event{Names: gs.Groups()}, err

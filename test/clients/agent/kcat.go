@@ -23,6 +23,8 @@ var kcat = Client{
 	"load":      kcatLoad,
 	"member":    kcatMember,
 	"transact":  kcatTransact,
+
+	"list_topics": kcatListTopics,
 }
 
 // kcatCommand is a kcat that dies with this process.
@@ -35,6 +37,20 @@ func kcatCommand(j Job, args ...string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stderr = os.Stderr
 	return cmd
+}
+
+func kcatListTopics(_ context.Context, j Job, _ Emit) (Event, error) {
+	out, err := kcatCommand(j, "-L", "-J", "-m", "30").Output()
+	if err != nil {
+		return Event{}, err
+	}
+	var listed struct{ Topics []struct{ Topic string } }
+	err = json.Unmarshal(out, &listed)
+	var e Event
+	for _, t := range listed.Topics {
+		e.Names = append(e.Names, t.Topic)
+	}
+	return e, err
 }
 
 func kcatProduce(_ context.Context, j Job, _ Emit) (Event, error) {

@@ -23,6 +23,7 @@ var saramaClient = Client{
 	"describe_config":   saramaAdmin(saramaDescribeConfig),
 	"alter_config":      saramaAdmin(saramaAlterConfig),
 	"delete_records":    saramaAdmin(saramaDeleteRecords),
+	"list_topics":       saramaAdmin(saramaListTopics),
 	"list_groups":       saramaAdmin(saramaListGroups),
 	"describe_group":    saramaAdmin(saramaDescribeGroup),
 	"delete_group":      saramaAdmin(saramaDeleteGroup),

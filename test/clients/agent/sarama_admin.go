@@ -74,6 +74,15 @@ func saramaDeleteRecords(adm sarama.ClusterAdmin, j Job) (Event, error) {
 	return Event{}, adm.DeleteRecords(j.Topic, map[int32]int64{j.Partition: j.Offset})
 }
 
+func saramaListTopics(adm sarama.ClusterAdmin, _ Job) (Event, error) {
+	topics, err := adm.ListTopics()
+	var e Event
+	for name := range topics {
+		e.Names = append(e.Names, name)
+	}
+	return e, err
+}
+
 func saramaListGroups(adm sarama.ClusterAdmin, j Job) (Event, error) {
 	groups, err := adm.ListConsumerGroups()
 	var e Event

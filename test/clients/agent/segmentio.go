@@ -21,6 +21,7 @@ var segmentio = Client{
 	"delete_topic":      segmentioAdmin(segmentioDeleteTopic),
 	"describe_config":   segmentioAdmin(segmentioDescribeConfig),
 	"alter_config":      segmentioAdmin(segmentioAlterConfig),
+	"list_topics":       segmentioAdmin(segmentioListTopics),
 	"list_groups":       segmentioAdmin(segmentioListGroups),
 	"describe_group":    segmentioAdmin(segmentioDescribeGroup),
 	"delete_group":      segmentioAdmin(segmentioDeleteGroup),

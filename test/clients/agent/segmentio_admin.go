@@ -94,21 +94,28 @@ func segmentioAlterConfig(ctx context.Context, cl *kafka.Client, j Job) (Event, 
 	return Event{}, err
 }
 
-func segmentioListGroups(ctx context.Context, cl *kafka.Client, j Job) (Event, error) {
+func segmentioListTopics(ctx context.Context, cl *kafka.Client, _ Job) (Event, error) {
+	r, err := cl.Metadata(ctx, &kafka.MetadataRequest{})
+	if err != nil {
+		return Event{}, err
+	}
 	var e Event
-	for _, b := range j.Brokers { // kafka-go asks one broker, which lists the groups it coordinates
-		r, err := cl.ListGroups(ctx, &kafka.ListGroupsRequest{Addr: kafka.TCP(b)})
-		if err != nil {
-			return e, err
-		}
-		if r.Error != nil {
-			return e, r.Error
-		}
-		for _, g := range r.Groups {
-			e.Names = append(e.Names, g.GroupID)
-		}
+	for _, t := range r.Topics {
+		e.Names = append(e.Names, t.Name)
 	}
 	return e, nil
+}
+
+func segmentioListGroups(ctx context.Context, cl *kafka.Client, _ Job) (Event, error) {
+	r, err := cl.ListGroups(ctx, &kafka.ListGroupsRequest{})
+	if err != nil {
+		return Event{}, err
+	}
+	var e Event
+	for _, g := range r.Groups {
+		e.Names = append(e.Names, g.GroupID)
+	}
+	return e, r.Error
 }
 
 func segmentioDescribeGroup(ctx context.Context, cl *kafka.Client, j Job) (Event, error) {

@@ -67,7 +67,7 @@ async function subscribed(job, topic, more) {
 
 // read returns the first count records of the job's partition. kafkajs consumes only in a group.
 async function read(job, topic, count) {
-  const c = await subscribed(job, topic, { groupId: `reader-${process.pid}` })
+  const c = await subscribed(job, topic, { groupId: `reader-${process.pid}`, maxBytesPerPartition: job.max_bytes || undefined })
   const records = []
   await new Promise((resolve, reject) => {
     c.on(c.events.CRASH, e => e.payload.restart || reject(e.payload.error))
@@ -154,6 +154,7 @@ serve({
   describe_config: admin(describeConfig),
   alter_config: admin(async (a, j) => void (await a.alterConfigs({ resources: [{ ...resource(j), configEntries: entries(j) }] }))),
   delete_records: admin(deleteRecords),
+  list_topics: admin(async a => ({ names: await a.listTopics() })),
   list_groups: admin(async a => ({ names: (await a.listGroups()).groups.map(g => g.groupId) })),
   describe_group: admin(describeGroup),
   delete_group: admin(async (a, j) => void (await a.deleteGroups([j.group]))),

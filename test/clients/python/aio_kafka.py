@@ -165,6 +165,10 @@ async def delete_records(a, job):
     await a.delete_records({TopicPartition(job["topic"], job["partition"]): RecordsToDelete(job["offset"])})
 
 
+async def list_topics(a, _):
+    return {"names": await a.list_topics()}
+
+
 async def list_groups(a, _):
     return {"names": [g[0] for g in await a.list_consumer_groups()]}
 
@@ -184,5 +188,5 @@ def blocking(operation):
 agent.serve({
     **{op.__name__: blocking(op) for op in (produce, consume, offset_at, load, member, transact)},
     **{op.__name__: blocking(admin(op)) for op in (create_topic, describe_topic, create_partitions, delete_topic, describe_config,
-                                                   alter_config, delete_records, list_groups, describe_group)},
+                                                   alter_config, delete_records, list_topics, list_groups, describe_group)},
 })

@@ -182,6 +182,7 @@ agent.serve({
     "delete_topic": admin(lambda a, j: wait(a.delete_topics([j["topic"]])) and None),
     "describe_config": admin(describe_config),
     "alter_config": admin(lambda a, j: wait(a.alter_configs([resource(j, j["config"])])) and None),
+    "list_topics": admin(lambda a, j: {"names": list(a.list_topics(timeout=30).topics)}),
     "list_groups": admin(lambda a, j: {"names": [g.id for g in a.list_groups(timeout=10)]}),
     "describe_group": admin(describe_group),
 })

@@ -163,6 +163,7 @@ agent.serve({
     "delete_topic": admin(lambda a, j: a.delete_topics([j["topic"]]) and None),
     "describe_config": admin(describe_config),
     "alter_config": admin(lambda a, j: check([a.alter_configs([topic_resource(j, j["config"])])]) and None),
+    "list_topics": admin(lambda a, j: {"names": a.list_topics()}),
     "list_groups": admin(lambda a, j: {"names": [g[0] for g in a.list_consumer_groups()]}),
     "describe_group": admin(describe_group), "delete_group": admin(delete_group),
 })

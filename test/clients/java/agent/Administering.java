@@ -33,6 +33,9 @@ final class Administering {
                 admin.describeConfigs(List.of(topic)).all().get().get(topic).entries().forEach(e -> config.put(e.name(), e.value()));
                 return Map.of("config", config);
             }
+            case "list_topics" -> {
+                return Map.of("names", List.copyOf(admin.listTopics().names().get()));
+            }
             case "list_groups" -> {
                 return Map.of("names", admin.listConsumerGroups().all().get().stream().map(g -> g.groupId()).toList());
             }
