@@ -20,6 +20,7 @@ func (b *Broker) LogDirs() []kafka.LogDir {
 	if total, err := vfs.Total(b.FS, b.DataDir); err == nil {
 		d.Total = int64(min(total, 1<<62))
 	}
+	_, d.Cordoned = b.Store.View().Wishes[b.Self]                 // drained or decommissioned
 	newest := make(map[peers.PartitionID]*replica.LocalPartition) // another one may be on its way out
 	for _, o := range b.Replicas.Partitions() {
 		if was := newest[o.ID]; was == nil || o.ReplicaID > was.ReplicaID {

@@ -2,26 +2,32 @@ package kafka
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ApiVersions (key 18), versions 0-4
+// ApiVersions (key 18), versions 0-5
 //
 //	0    the advertised ranges
 //	1    throttle time
 //	3    flexible, but for the response's header; client software
 //	4    supported features may start at version 0
+//	5    the cluster and the node that the client means to reach (KIP-1242)
 //
 // An unknown version is answered in version 0 with UNSUPPORTED_VERSION and
 // the range of key 18 alone (KIP-511), so that any client can go down to it.
 
-func (s *Server) apiVersions(_ context.Context, x *exchange, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+func (s *Server) apiVersions(ctx context.Context, x *exchange, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	if x.version >= 3 && !(validSoftware(req.ClientSoftwareName) && validSoftware(req.ClientSoftwareVersion)) {
+	if !validGreeting(req) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
+		return resp
+	}
+	if s.misrouted(ctx, x.conn, req) {
+		resp.ErrorCode = kerr.RebootstrapRequired.Code
 		return resp
 	}
 	x.conn.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
@@ -41,6 +47,47 @@ func (s *Server) apiVersions(_ context.Context, x *exchange, req *kmsg.ApiVersio
 		resp.UnknownTags.Set(TagHTTPAddress, []byte(s.opts.HTTPAddr))
 	}
 	return resp
+}
+
+// validGreeting reports whether a request names its software, and both a cluster and a node or neither.
+func validGreeting(req *kmsg.ApiVersionsRequest) bool {
+	if req.Version < 3 {
+		return true
+	}
+	namesCluster := req.ClusterID != nil
+	namesNode := req.NodeID != -1
+	if req.Version >= 5 && namesCluster != namesNode {
+		return false
+	}
+	return validSoftware(req.ClientSoftwareName) && validSoftware(req.ClientSoftwareVersion)
+}
+
+// misrouted reports and logs that a client has named another broker than this one. As in Kafka, the
+// client ends the connection. One within the process is never misrouted: the console leads those for
+// all brokers to its own node.
+func (s *Server) misrouted(ctx context.Context, c *conn, req *kmsg.ApiVersionsRequest) bool {
+	if req.ClusterID == nil || c.inside {
+		return false
+	}
+	cluster, node := s.identity(ctx)
+	if cluster != "" && *req.ClusterID == cluster && req.NodeID == node {
+		return false
+	}
+	s.metrics.rejected.WithLabelValues("misrouted").Inc()
+	if s.noise.allow("misrouted") {
+		s.log.Warn("kafka client refused: it expects another broker at this address",
+			"do", "if this lasts, check that each node advertises an address of its own", "remote", c.remote, "listener", c.listener,
+			"expected_cluster", fmt.Sprintf("%.64s", *req.ClusterID), "expected_broker", req.NodeID, "cluster_id", cluster, "broker", node)
+	}
+	return true
+}
+
+// identity returns the ids under which Metadata lists this server. The cluster's is empty if it is unknown.
+func (s *Server) identity(ctx context.Context) (cluster string, node int32) {
+	if f := s.opts.Forward; f != nil {
+		return f.Identity(ctx)
+	}
+	return s.backend.ClusterID(), s.backend.NodeID()
 }
 
 func replyUnsupportedApiVersions(x *exchange) {

@@ -10,14 +10,41 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 )
 
-// AddPartitionsToTxn (key 24), versions 0-3
+// AddPartitionsToTxn (key 24), versions 0-5
 //
 //	2    PRODUCER_FENCED
 //	3    flexible
+//	4    a list of transactions, and verification
+//	5    TRANSACTION_ABORTABLE
 //
-// Later versions are between Kafka's brokers. All partitions are added, or none.
+// All partitions are added, or none. Kafka's brokers use the list to verify many transactions at
+// once. Only what a producer would send is served: one transaction that adds partitions.
 
 func (s *Server) addPartitionsToTxn(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+	if req.Version < 4 {
+		return s.addPartitions(ctx, x, req)
+	}
+	if len(req.Transactions) != 1 || req.Transactions[0].VerifyOnly {
+		return &kmsg.AddPartitionsToTxnResponse{ErrorCode: kerr.InvalidRequest.Code}
+	}
+	listed := req.Transactions[0]
+	single := &kmsg.AddPartitionsToTxnRequest{TransactionalID: listed.TransactionalID, ProducerID: listed.ProducerID, ProducerEpoch: listed.ProducerEpoch}
+	for _, t := range listed.Topics {
+		single.Topics = append(single.Topics, kmsg.AddPartitionsToTxnRequestTopic(t))
+	}
+	result := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: listed.TransactionalID}
+	for _, t := range s.addPartitions(ctx, x, single).Topics {
+		rt := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition(p))
+		}
+		result.Topics = append(result.Topics, rt)
+	}
+	return &kmsg.AddPartitionsToTxnResponse{Transactions: []kmsg.AddPartitionsToTxnResponseTransaction{result}}
+}
+
+// addPartitions serves a request with the fields of versions 0 to 3.
+func (s *Server) addPartitions(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	err := x.transactional(req.TransactionalID)
 	refused := make(map[topicPartition]error)
 	var partitions []txn.Partition

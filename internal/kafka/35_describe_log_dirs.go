@@ -6,11 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLogDirs (key 35), versions 0-4 (KIP-113)
+// DescribeLogDirs (key 35), versions 0-5 (KIP-113)
 //
 //	2    flexible
 //	3    an error of the whole response
 //	4    size and free bytes of the directory's file system (KIP-827)
+//	5    whether the directory is cordoned (KIP-1066)
 //
 // A node has one directory and tells of its own replicas. Sizes are of record
 // batches in segments; what waits in the write-ahead log for its segment is not
@@ -33,6 +34,7 @@ func (s *Server) describeLogDirs(_ context.Context, x *exchange, req *kmsg.Descr
 	for _, d := range s.backend.LogDirs() {
 		rd := kmsg.NewDescribeLogDirsResponseDir()
 		rd.Dir, rd.TotalBytes, rd.UsableBytes = d.Path, d.Total, d.Usable
+		rd.IsCordoned = d.Cordoned
 		topics := make(map[string]int)
 		for _, r := range d.Replicas {
 			if wanted != nil && !wanted[r.TopicPartition] {

@@ -3,12 +3,14 @@ package kafka
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteGroups (key 42), versions 0-2
+// DeleteGroups (key 42), versions 0-3
 //
 //	2    flexible
+//	3    error messages
 //
 // Only a group without members is deleted, with all its offsets.
 
@@ -26,8 +28,12 @@ func (s *Server) deleteGroups(_ context.Context, x *exchange, req *kmsg.DeleteGr
 			g.Group = name
 			if err != nil {
 				g.ErrorCode = codeOf(err)
+				g.ErrorMessage = messageOf(err)
 			} else if groups := resp.(*kmsg.DeleteGroupsResponse).Groups; len(groups) == 1 {
 				g = groups[0]
+			}
+			if g.ErrorMessage == nil {
+				g.ErrorMessage = messageOf(kerr.ErrorForCode(g.ErrorCode))
 			}
 			all.settle(i, g)
 		})

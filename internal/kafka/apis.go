@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -109,13 +111,13 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 6, "[s] 1@3+", s.describeGroups)),
 		grouped(row(0, 5, "[s]@4+ [s]@5+", s.listGroups)),
 		row(0, 1, "s", s.saslHandshake),
-		row(0, 4, "s@3+ s@3+", answer(s.apiVersions)),
+		row(0, 5, "s@3+ s@3+ s@5+ 4@5+", answer(s.apiVersions)),
 		row(0, 7, "[{ s 4 2 [{ 4 [4] }] [{ s s }] }] 4 1@1+", answer(s.createTopics)),
 		row(0, 6, "[s]@0-5 [{ s 16 }]@6+ 4", answer(s.deleteTopics)),
 		row(0, 2, "[{ s [{ 4 8 }] }] 4", s.deleteRecords),
 		row(0, 5, "s 4 8@3+ 2@3+", blocking(s.initProducerID)),
 		row(2, 4, "4@3+ [{ s [{ 4 4@2+ 4 }] }]", s.offsetForLeaderEpoch),
-		row(0, 3, "s 8 2 [{ s [4] }]", blocking(s.addPartitionsToTxn)),
+		row(0, 5, "s@0-3 8@0-3 2@0-3 [{ s [4] }]@0-3 [{ s 8 2 1 [{ s [4] }] }]@4+", blocking(s.addPartitionsToTxn)),
 		row(0, 4, "s 8 2 s", blocking(s.addOffsetsToTxn)),
 		row(0, 5, "s 8 2 1", blocking(s.endTxn)),
 		row(0, 2, "[{ 8 2 1 [{ s [4] }] 4 1@2+ }]", blocking(s.writeTxnMarkers)),
@@ -126,10 +128,14 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 4, "[{ 1 s [s] }] 1@1+ 1@3+", answer(s.describeConfigs)),
 		row(0, 2, "[{ 1 s [{ s s }] }] 1", answer(s.alterConfigs)),
 		row(0, 2, "[{ s [{ s [4] }] }]", answer(s.alterReplicaLogDirs)),
-		row(0, 4, "[{ s [4] }]", answer(s.describeLogDirs)),
+		row(0, 5, "[{ s [4] }]", answer(s.describeLogDirs)),
 		row(0, 2, "y", s.saslAuthenticate),
 		row(0, 3, "[{ s 4 [{ [4] }] }] 4 1", answer(s.createPartitions)),
-		grouped(row(0, 2, "[s]", s.deleteGroups)),
+		row(1, 3, "s@3+ s@3+ [{ s s }] 8", answer(createDelegationToken)),
+		row(1, 2, "y 8", answer(renewDelegationToken)),
+		row(1, 2, "y 8", answer(expireDelegationToken)),
+		row(1, 3, "[{ s s }]", answer(describeDelegationToken)),
+		grouped(row(0, 3, "[s]", s.deleteGroups)),
 		row(0, 2, "1@1+ [{ s [4] }] 4", s.electLeaders),
 		row(0, 1, "[{ 1 s [{ s 1 s }] }] 1", answer(s.incrementalAlterConfigs)),
 		row(0, 1, "4 1@1+ [{ s [{ 4 [4] }] }]", s.alterReassignments),
@@ -157,6 +163,8 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 0, "s [{ s [{ 4 8 }] }]", s.alterShareGroupOffsets)),
 		grouped(row(0, 0, "s [{ s }]", s.deleteShareGroupOffsets)),
 	}}
+	t.rows = append(t.rows, absentAPIs()...)
+	slices.SortFunc(t.rows, func(a, b *api) int { return cmp.Compare(a.key, b.key) })
 	for _, a := range t.rows {
 		a.rule = ruleOf(a.key)
 		if s.opts.Forward != nil && !a.rule.beforeLogin && !inShareSession(a.key) {

@@ -125,6 +125,7 @@ type LogDir struct {
 	Replicas []LogDirReplica
 	Total    int64 // bytes of its file system; -1 is unknown
 	Usable   int64
+	Cordoned bool // an operator keeps new replicas away from it
 }
 
 // LogDirReplica is one replica in a directory.

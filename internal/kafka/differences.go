@@ -82,5 +82,7 @@ package kafka
 //   - SCRAM accepts librdkafka before 2.6.1, which sends its nonce twice in its final message.
 //   - A quota that names an entity type twice is refused. Kafka uses one of the two.
 //   - A request waits up to 1 s for the previous transaction's markers before it gets CONCURRENT_TRANSACTIONS.
+//   - AddPartitionsToTxn 4 and 5 need the producer's rights, not ClusterAction. Verifications and requests with several
+//     transactions, which only Kafka's brokers send, get INVALID_REQUEST.
 //   - WriteTxnMarkers only aborts a transaction that is open. An abort marker has 16 further bytes, which clients
 //     ignore.

@@ -21,6 +21,9 @@ import (
 type Forwarder interface {
 	// Range is what of an API may be advertised; false is nothing.
 	Range(key, least, most int16) (int16, int16, bool)
+	// Identity returns the cluster id and the broker id that clients see. It may wait a few seconds
+	// for the cluster id, which is empty if it is still unknown then.
+	Identity(ctx context.Context) (cluster string, node int32)
 	// Features are those of the nodes.
 	Features() Features
 	// Open is called for each connection, before its first request.

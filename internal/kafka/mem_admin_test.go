@@ -208,7 +208,7 @@ func (b *memBackend) alterLocked(c ConfigChange, validateOnly bool) error {
 func (b *memBackend) LogDirs() []LogDir {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	d := LogDir{Path: "/data", Total: 1000, Usable: 400}
+	d := LogDir{Path: "/data", Total: 1000, Usable: 400, Cordoned: true}
 	for name, t := range b.topics {
 		for i := range t.parts {
 			d.Replicas = append(d.Replicas, LogDirReplica{TopicPartition{name, int32(i)}, 7, 0})

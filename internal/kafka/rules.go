@@ -54,6 +54,10 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeLogDirs:              {cluster: auth.Describe},
 	kmsg.SASLAuthenticate:             {beforeLogin: true},
 	kmsg.CreatePartitions:             {topic: auth.Alter, changes: true},
+	kmsg.CreateDelegationToken:        {anyCaller: true},
+	kmsg.RenewDelegationToken:         {anyCaller: true},
+	kmsg.ExpireDelegationToken:        {anyCaller: true},
+	kmsg.DescribeDelegationToken:      {anyCaller: true},
 	kmsg.DeleteGroups:                 {group: auth.Delete, changes: true},
 	kmsg.ElectLeaders:                 {cluster: auth.Alter, changes: true},
 	kmsg.IncrementalAlterConfigs:      {topic: auth.AlterConfigs, group: auth.AlterConfigs, cluster: auth.AlterConfigs, changes: true},
@@ -81,6 +85,20 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeShareGroupOffsets:    {group: auth.Describe, topic: auth.Describe},
 	kmsg.AlterShareGroupOffsets:       {group: auth.Read, topic: auth.Read, changes: true},
 	kmsg.DeleteShareGroupOffsets:      {group: auth.Delete, topic: auth.Read, changes: true},
+
+	// These only get an error (absent.go).
+	kmsg.UnregisterBroker:                      {anyCaller: true},
+	kmsg.AddRaftVoter:                          {anyCaller: true},
+	kmsg.RemoveRaftVoter:                       {anyCaller: true},
+	kmsg.InitializeShareGroupState:             {anyCaller: true},
+	kmsg.ReadShareGroupState:                   {anyCaller: true},
+	kmsg.WriteShareGroupState:                  {anyCaller: true},
+	kmsg.DeleteShareGroupState:                 {anyCaller: true},
+	kmsg.ReadShareGroupStateSummary:            {anyCaller: true},
+	kmsg.StreamsGroupHeartbeat:                 {anyCaller: true},
+	kmsg.StreamsGroupDescribe:                  {anyCaller: true},
+	kmsg.StreamsGroupTopologyDescriptionUpdate: {anyCaller: true},
+	kmsg.UnregisterController:                  {anyCaller: true},
 }
 
 func ruleOf(key int16) rule {

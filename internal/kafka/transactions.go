@@ -44,7 +44,7 @@ const never = 1<<15 - 1
 var txnVersionsOf = map[kmsg.Key]txnVersions{
 	kmsg.Produce:            {fenced: never, abortable: 11, v2: 12},
 	kmsg.InitProducerID:     {fenced: 4, abortable: 5, v2: never},
-	kmsg.AddPartitionsToTxn: {fenced: 2, abortable: never, v2: never},
+	kmsg.AddPartitionsToTxn: {fenced: 2, abortable: 5, v2: never},
 	kmsg.AddOffsetsToTxn:    {fenced: 2, abortable: 4, v2: never},
 	kmsg.EndTxn:             {fenced: 2, abortable: 4, v2: 5},
 	kmsg.TxnOffsetCommit:    {fenced: never, abortable: 4, v2: 5},

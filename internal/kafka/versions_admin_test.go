@@ -103,6 +103,9 @@ var adminCases = map[int16]versionCase{
 			if len(d.Topics) != 1 || len(d.Topics[0].Partitions) != 2 || d.Topics[0].Partitions[1].Size != 7 || v >= 4 && (d.TotalBytes != 1000 || d.UsableBytes != 400) {
 				t.Errorf("%+v", d)
 			}
+			if d.IsCordoned != (v >= 5) {
+				t.Errorf("cordoned: %v", d.IsCordoned)
+			}
 		},
 	},
 	43: {

@@ -272,6 +272,11 @@ var groupCases = map[int16]versionCase{
 			wantCode(t, "g", gs[0].ErrorCode, kerr.NonEmptyGroup)
 			wantCode(t, "h", gs[1].ErrorCode, nil)
 			wantCode(t, "none", gs[2].ErrorCode, kerr.GroupIDNotFound)
+			for _, g := range gs {
+				if wanted := v >= 3 && g.ErrorCode != 0; wanted != (g.ErrorMessage != nil) {
+					t.Errorf("%s has the message %v", g.Group, g.ErrorMessage)
+				}
+			}
 		},
 	},
 	47: {

@@ -378,7 +378,7 @@ func TestUnknownApiVersions(t *testing.T) {
 		t.Fatal(correlation, err)
 	}
 	wantCode(t, "version 99", resp.ErrorCode, kerr.UnsupportedVersion)
-	if len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 4 {
+	if len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 5 {
 		t.Errorf("%+v", resp.ApiKeys)
 	}
 	// The connection goes on.

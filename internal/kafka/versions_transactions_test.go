@@ -68,9 +68,17 @@ func init() { maps.Copy(versionCases, transactionCases) }
 var transactionCases = map[int16]versionCase{
 	24: {
 		func(*rig, int16) kmsg.Request {
-			return &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
+			req := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
+			req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{
+				{TransactionalID: "tx", Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{0, 1}}}},
+			}
+			return req
 		},
 		func(t *testing.T, _ *rig, v int16, resp kmsg.Response) {
+			if v >= 4 {
+				wantCode(t, "fenced", resp.(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics[0].Partitions[1].ErrorCode, kerr.ProducerFenced)
+				return
+			}
 			got := resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[1].ErrorCode
 			wantCode(t, "fenced", got, since(v, 2, kerr.ProducerFenced, kerr.InvalidProducerEpoch))
 		},

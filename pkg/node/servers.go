@@ -126,7 +126,8 @@ func (n *Node) openForwarder() (err error) {
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(n.cfg.DialForward), Authenticator: n.authenticator(),
-		Logger: n.log.With("door", "kafka gateway"), Board: n.cfg.board, Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
+		ClusterID: n.ClusterID(),
+		Logger:    n.log.With("door", "kafka gateway"), Board: n.cfg.board, Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
 			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory, Connections: n.budgets.connections,

@@ -13,6 +13,7 @@
 //	failover_test.go      every client while every node is killed once
 //	listed_test.go        every client lists topics and groups while a node refuses clients; faults_test.go: its faults
 //	compacted_test.go     clients read a compacted topic whose markers and tombstones have expired
+//	misrouted_test.go     producers whose broker's address passes to another cluster
 //	churn_test.go         ten members of three clients, killed, paused and added
 //	scale_test.go         many topics and groups, by the admin calls of two clients
 //	security_test.go      every client with every way to log in, and with a wrong secret

@@ -1,10 +1,14 @@
 package differential
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 func clusterCases(s *session) {
 	const lists = "ApiKeys SupportedFeatures FinalizedFeatures"
-	s.ask("a client", "ApiVersions 0-4 {ClientSoftwareName: a, ClientSoftwareVersion: '1.0'}", lists)
+	s.ask("a client", "ApiVersions 0-5 {ClientSoftwareName: a, ClientSoftwareVersion: '1.0'}", lists)
 	s.ask("an invalid name", "ApiVersions 3 {ClientSoftwareName: 'a b', ClientSoftwareVersion: '1'}", lists)
 	s.ask("a future version", "ApiVersions 99 {ClientSoftwareName: a, ClientSoftwareVersion: '1'}", lists)
 	s.ask("brokers", "DescribeCluster 0-2 {IncludeFencedBrokers: true}")
@@ -35,11 +39,51 @@ func clusterCases(s *session) {
 	update("no features", "2", "[]")
 }
 
+// routingCases name the broker that a client means to reach (KIP-1242).
+func routingCases(s *session) {
+	s.set("cluster", s.must("DescribeCluster 2 {}").(*kmsg.DescribeClusterResponse).ClusterID)
+	greet := func(what, fields string) {
+		s.ask(what, "ApiVersions 5 {ClientSoftwareName: a, ClientSoftwareVersion: '1', "+fields+"}", "ApiKeys SupportedFeatures FinalizedFeatures")
+	}
+	for _, cluster := range [][2]string{{"no cluster", "null"}, {"this cluster", "'$cluster'"}, {"another cluster", "other"}, {"an empty cluster", "''"}} {
+		for _, node := range []string{"-2", "-1", "0", "1", "2"} {
+			greet(cluster[0]+" and node "+node, "ClusterID: "+cluster[1]+", NodeID: "+node)
+		}
+	}
+	greet("another cluster and an invalid name", "ClusterID: other, NodeID: 1, ClientSoftwareName: 'a b'")
+
+	s.disconnect()
+	greet("a refusal that the client ignores", "ClusterID: other, NodeID: 1")
+	s.ask("on the same connection", "DescribeCluster 2 {}")
+
+	s.addr = s.loginAddr
+	for _, c := range [][2]string{{"this broker", "ClusterID: '$cluster', NodeID: 1"}, {"only a node", "NodeID: 1"}, {"another cluster", "ClusterID: other, NodeID: 1"}} {
+		s.disconnect()
+		greet(c[0]+" before a login", c[1])
+	}
+}
+
+// absentCases ask for APIs that raftsman only advertises.
+func absentCases(s *session) {
+	const noTopics = "{GroupID: @g}" // for a partition, Kafka would first need its share coordinator
+	for _, request := range []string{
+		"UnregisterBroker 0 {BrokerID: 9}", "UnregisterController 0 {ControllerID: 9}",
+		"AddRaftVoter 0,1 {TimeoutMillis: 60000, VoterID: 9, VoterDirectoryID: @d, Listeners: {Name: CONTROLLER, Host: 127.0.0.1, Port: 1}}",
+		"RemoveRaftVoter 0 {VoterID: 9, VoterDirectoryID: @d}",
+		"InitializeShareGroupState 0 " + noTopics, "ReadShareGroupState 0 " + noTopics, "WriteShareGroupState 0,1 " + noTopics,
+		"DeleteShareGroupState 0 " + noTopics, "ReadShareGroupStateSummary 0,1 " + noTopics,
+		"StreamsGroupHeartbeat 0,1 {Group: @g, MemberID: m, MemberEpoch: 1}", "StreamsGroupDescribe 0,1 {Groups: @g}",
+		"StreamsGroupTopologyDescriptionUpdate 0 {Group: @g, MemberID: m}",
+	} {
+		s.ask("something unknown", request)
+	}
+}
+
 func replicaCases(s *session) {
 	s.topic("@a", 1)
 	const some = "Topics: [{Topic: @a, Partitions: [0, 1]}, {Topic: @none, Partitions: 0}]"
 	s.await("p0", "DescribeLogDirs 4 {"+some+"}") // a new replica may not be listed yet
-	s.ask("known and unknown partitions", "DescribeLogDirs 0-4 {"+some+"}")
+	s.ask("known and unknown partitions", "DescribeLogDirs 0-5 {"+some+"}")
 	s.ask("all partitions", "DescribeLogDirs 4 {Topics: null}", "Topics")
 	s.ask("no partitions", "DescribeLogDirs 4 {Topics: []}")
 	s.ask("an unknown directory", "AlterReplicaLogDirs 0-2 {Dirs: {Dir: /none, "+some+"}}")

@@ -60,10 +60,10 @@ func commitCases(s *session) {
 	s.must(commit("9", "@g", "", "@a", "Partition: 1, Offset: 1"))
 	remove("an offset", "@g", "@a", "")
 	s.ask("a deleted offset", fetchOffsets("9", "@g", "", ""))
-	s.ask("an unknown group", "DeleteGroups 0-2 {Groups: @none}")
+	s.ask("an unknown group", "DeleteGroups 0-3 {Groups: @none}")
 	s.ask("a group of offsets", "DeleteGroups 2 {Groups: @g}")
 	s.ask("a deleted group", fetchOffsets("9", "@g", "", ""))
-	s.ask("an empty name", "DeleteGroups 2 {Groups: ''}")
+	s.ask("an empty name", "DeleteGroups 2,3 {Groups: ''}")
 }
 
 func classicGroupCases(s *session) {
@@ -108,7 +108,7 @@ func classicGroupCases(s *session) {
 	s.ask("an unknown state", "ListGroups 5 {StatesFilter: what}")
 	s.ask("an unknown type", "ListGroups 5 {TypesFilter: what}")
 	s.ask("all groups", "ListGroups 0,3 {}")
-	s.ask("a group with members", "DeleteGroups 2 {Groups: @g}")
+	s.ask("a group with members", "DeleteGroups 2,3 {Groups: @g}")
 	s.ask("a group with members", "OffsetDelete 0 {Group: @g, Topics: {Topic: @a, Partitions: {}}}")
 	s.ask("an unknown member", "LeaveGroup 0,2,3,5 {Group: @g, MemberID: x, Members: {MemberID: x}}")
 	s.ask("an unknown group", "LeaveGroup 2,5 {Group: @none, MemberID: x, Members: {MemberID: x}}")

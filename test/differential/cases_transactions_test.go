@@ -318,3 +318,24 @@ func markerCases(s *session) {
 	protocols[0].write(s)
 	mark("a commit", "1", "Committed: true")
 }
+
+// transactionListCases add partitions with the versions that have a list of transactions.
+func transactionListCases(s *session) {
+	s.topic("@a", 1)
+	s.must("InitProducerID 4 {TransactionalID: @x, TransactionTimeoutMillis: 60000, ProducerID: -1, ProducerEpoch: -1}")
+	listed := func(fields string) string {
+		return "{TransactionalID: @x, ProducerID: $p1, Topics: {Topic: @a, Partitions: 0}, " + fields + "}"
+	}
+	for _, c := range [][2]string{
+		{"a partition", listed("")},
+		{"an unknown partition", listed("Topics: {Topic: @a, Partitions: [0, 1]}")},
+		{"another epoch", listed("ProducerEpoch: 5")},
+		{"an unknown id", listed("TransactionalID: @none")},
+		{"a verification", listed("VerifyOnly: true")},
+		{"two transactions", "[" + listed("") + ", " + listed("TransactionalID: @none") + "]"},
+	} {
+		s.ask(c[0], "AddPartitionsToTxn 4,5 {Transactions: "+c[1]+"}")
+	}
+	s.ask("the added partition", "DescribeTransactions 0 {TransactionalIDs: @x}")
+	s.must("EndTxn 3 {TransactionalID: @x, ProducerID: $p1}")
+}

@@ -32,11 +32,11 @@ var scenarios = func() map[string]func(*session) {
 		"fetch": fetchCases, "sessions": fetchSessionCases, "offsets": listOffsetsCases, "truncation": deleteRecordsCases,
 		"metadata": metadataCases, "create": createTopicsCases, "grow": createPartitionsCases, "delete": deleteTopicsCases,
 		"values": configValueCases, "configs": configCases, "brokers": brokerConfigCases,
-		"cluster": clusterCases, "replicas": replicaCases, "unsupported": unsupportedCases,
-		"acls": aclCases, "quotas": quotaCases, "users": userCases,
+		"cluster": clusterCases, "replicas": replicaCases, "unsupported": unsupportedCases, "absent": absentCases, "routing": routingCases,
+		"acls": aclCases, "quotas": quotaCases, "users": userCases, "tokens": tokenCases,
 		"commits": commitCases, "classic": classicGroupCases, "rebalance": rebalanceCases, "static": staticMemberCases,
 		"consumers": consumerGroupCases, "heartbeats": heartbeatErrorCases, "instances": staticConsumerCases, "migration": migrationCases, "group-configs": groupConfigCases,
-		"init": initCases, "txn-errors": transactionErrorCases, "txn-admin": transactionAdminCases, "markers": markerCases,
+		"init": initCases, "txn-lists": transactionListCases, "txn-errors": transactionErrorCases, "txn-admin": transactionAdminCases, "markers": markerCases,
 		"share-members": shareMemberCases, "share-types": groupTypeCases, "share-offsets": shareOffsetCases, "share-configs": shareConfigCases,
 		"share-sessions": shareSessionCases, "share-acquire": acquisitionCases, "share-acks": acknowledgementCases, "share-locks": renewalCases,
 		"share-limit": redeliveryCases, "share-window": windowCases, "share-isolation": shareIsolationCases, "share-start": shareStartCases, "share-letters": deadLetterCases,
@@ -143,7 +143,7 @@ func startRaftsman(t *testing.T) target {
 		cfg.AutoCreateTopics, cfg.Groups.TopicPartitions = false, 2
 		cfg.Security = node.Security{Enabled: true, Bootstrap: true, AllowPlaintext: true, SuperUsers: []string{"User:ANONYMOUS"}}
 	})
-	to := target{addr: c.Brokers()[0]}
+	to := target{addr: c.Brokers()[0], loginAddr: c.Brokers()[0]}
 	newSession(t, to, "start").must(alterConfigs("1", brokerResource, "'1'", configs(shareLimits...)))
 	return to
 }

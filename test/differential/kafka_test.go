@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "record Kafka's responses in "+recordedF
 
 // TestKafka checks that Kafka still responds as it is recorded.
 func TestKafka(t *testing.T) {
-	results := run(t, target{addr: startKafka(t), settle: settleKafka})
+	results := run(t, startKafka(t))
 	recorded := readSections(t, recordedFile)
 	if *update {
 		maps.Copy(recorded, results)
@@ -73,9 +73,9 @@ func java(t *testing.T, class string, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "java", append(flags, args...)...)
 }
 
-// startKafka starts a broker with the settings of startRaftsman, and returns its address.
-func startKafka(t *testing.T) string {
-	addrs, err := freeport.Addrs(2)
+// startKafka starts a broker with the settings of startRaftsman.
+func startKafka(t *testing.T) target {
+	addrs, err := freeport.Addrs(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,9 @@ func startKafka(t *testing.T) string {
 	file := filepath.Join(dir, "server.properties")
 	settings := []string{
 		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + addrs[1], "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://" + addrs[0] + ",CONTROLLER://" + addrs[1], "log.dirs=" + filepath.Join(dir, "data"),
+		"listeners=PLAINTEXT://" + addrs[0] + ",CONTROLLER://" + addrs[1] + ",SASL_PLAINTEXT://" + addrs[2], "log.dirs=" + filepath.Join(dir, "data"),
+		"sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+		"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0", "log.cleaner.dedupe.buffer.size=2097152",
 		"offsets.topic.num.partitions=2", "offsets.topic.replication.factor=1", "group.consumer.assignment.interval.ms=0",
@@ -117,7 +119,7 @@ func startKafka(t *testing.T) string {
 		}
 		if conn, err := net.Dial("tcp", addrs[0]); err == nil {
 			conn.Close()
-			return addrs[0]
+			return target{addr: addrs[0], loginAddr: addrs[2], settle: settleKafka}
 		}
 	}
 }

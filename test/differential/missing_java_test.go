@@ -21,12 +21,12 @@ func TestJavaIsToldWhatIsMissing(t *testing.T) {
 	}
 	for feature, outcome := range map[string]string{
 		"streams group":           "UnsupportedVersionException: .*STREAMS group protocol",
-		"describe streams groups": "UnsupportedVersionException: .*STREAMS_GROUP",
-		"create token":            "UnsupportedVersionException: .*DELEGATION_TOKEN",
-		"describe tokens":         "UnsupportedVersionException: .*DELEGATION_TOKEN",
-		"add voter":               "UnsupportedVersionException: .*RAFT_VOTER",
-		"remove voter":            "UnsupportedVersionException: .*RAFT_VOTER",
-		"unregister broker":       "UnsupportedVersionException: .*UNREGISTER_BROKER",
+		"describe streams groups": "UnsupportedVersionException: .*no Streams groups",
+		"create token":            "UnsupportedByAuthenticationException",
+		"describe tokens":         "UnsupportedByAuthenticationException",
+		"add voter":               "UnsupportedVersionException: .*no KRaft quorum",
+		"remove voter":            "UnsupportedVersionException: .*no KRaft quorum",
+		"unregister broker":       "UnsupportedVersionException: .*no KRaft quorum",
 		"telemetry":               "returned null",
 		"metrics subscription":    "InvalidRequestException: .*no client telemetry",
 		"logger":                  "InvalidRequestException: .*no broker loggers",

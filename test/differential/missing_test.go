@@ -2,10 +2,11 @@ package differential
 
 import (
 	"context"
-	"strings"
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -20,7 +21,7 @@ func TestFranzIsToldWhatIsMissing(t *testing.T) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if _, err := kadm.NewClient(client).DescribeDelegationTokens(ctx); err == nil || !strings.Contains(err.Error(), "too old") {
+	if _, err := kadm.NewClient(client).DescribeDelegationTokens(ctx); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
 		t.Errorf("delegation tokens: %v", err)
 	}
 }

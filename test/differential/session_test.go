@@ -26,6 +26,8 @@ import (
 // target is a broker under test.
 type target struct {
 	addr string
+	// loginAddr is a listener with SCRAM.
+	loginAddr string
 	// settle, if set, waits until the broker has applied the metadata changes that it has acknowledged.
 	settle func(*session)
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteGroups, versions 0-2, of one group, and OffsetDelete, version 0.
+// DeleteGroups, versions 0-3, of one group, and OffsetDelete, version 0.
 
 func (m *Machine) deleteGroup(w waiter, req *kmsg.DeleteGroupsRequest) {
 	if len(req.Groups) != 1 {

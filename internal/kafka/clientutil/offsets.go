@@ -95,12 +95,16 @@ func (g Group) DeleteOffsets(ctx context.Context, client *kgo.Client, partitions
 
 // DeleteGroup deletes a group of any type with its offsets.
 func DeleteGroup(ctx context.Context, adm *kadm.Client, name string) error {
+	message := "records of the share group still wait for its dead-letter topic; see raftsman cluster health"
 	err := AwaitCoordinator(ctx, func() error {
 		deleted, err := adm.DeleteGroup(ctx, name)
+		if errors.Is(deleted.Err, kerr.PolicyViolation) {
+			message = cmp.Or(deleted.ErrMessage, message) // older versions of the response have none
+		}
 		return cmp.Or(deleted.Err, err)
 	})
-	if errors.Is(err, kerr.PolicyViolation) { // older versions of the response have no message
-		return Explain(err, "records of the share group still wait for its dead-letter topic; see raftsman cluster health")
+	if errors.Is(err, kerr.PolicyViolation) {
+		return Explain(err, message)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ var coordinatorRoutes = map[kmsg.Key]coordinatorRoute{
 	kmsg.OffsetFetch:             groupRoute(offsetsCode, fetchedGroup),
 
 	kmsg.InitProducerID:     producerRoute(ofTransaction, func(r *kmsg.InitProducerIDRequest) string { return *r.TransactionalID }),
-	kmsg.AddPartitionsToTxn: producerRoute(ofTransaction, func(r *kmsg.AddPartitionsToTxnRequest) string { return r.TransactionalID }),
+	kmsg.AddPartitionsToTxn: producerRoute(ofTransaction, extendedTransaction),
 	kmsg.AddOffsetsToTxn:    producerRoute(ofTransaction, func(r *kmsg.AddOffsetsToTxnRequest) string { return r.TransactionalID }),
 	kmsg.EndTxn:             producerRoute(ofTransaction, func(r *kmsg.EndTxnRequest) string { return r.TransactionalID }),
 	kmsg.TxnOffsetCommit:    producerRoute(ofGroup, func(r *kmsg.TxnOffsetCommitRequest) string { return r.Group }),
@@ -56,6 +56,13 @@ func fetchedGroup(req *kmsg.OffsetFetchRequest) string {
 		return req.Groups[0].Group
 	}
 	return req.Group
+}
+
+func extendedTransaction(req *kmsg.AddPartitionsToTxnRequest) string {
+	if len(req.Transactions) > 0 {
+		return req.Transactions[0].TransactionalID // the node refuses a request with more
+	}
+	return req.TransactionalID
 }
 
 // routeOf is whose coordinator gets a request, on which link, and how long its answer may take.

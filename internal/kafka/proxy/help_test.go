@@ -29,6 +29,14 @@ func gateway(t testing.TB, c *testcluster.Cluster, tune func(*proxy.Options)) (s
 	if tune != nil {
 		tune(&opts)
 	}
+	g := run(t, opts)
+	testwait.True(t, "the gateway to find the nodes", func() bool { return g.Ready() == nil })
+	return ln.Addr().String(), g
+}
+
+// run runs a gateway until the test ends.
+func run(t testing.TB, opts proxy.Options) *proxy.Gateway {
+	t.Helper()
 	g, err := proxy.New(opts)
 	if err != nil {
 		t.Fatal(err)
@@ -42,8 +50,7 @@ func gateway(t testing.TB, c *testcluster.Cluster, tune func(*proxy.Options)) (s
 			t.Errorf("the gateway ended with %v", err)
 		}
 	})
-	testwait.True(t, "the gateway to find the nodes", func() bool { return g.Ready() == nil })
-	return ln.Addr().String(), g
+	return g
 }
 
 // through makes a client that knows the gateway only.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"time"
 
@@ -21,10 +22,32 @@ import (
 
 const maxLoginAnswer = 256 << 10
 
+// reach connects to a node, and fails if another one answers. An address can lead elsewhere while
+// older connections to it still work, so each connection asks. A seed, whose id is -1, may be any node.
+func (g *Gateway) reach(ctx context.Context, node int32, addr string) (net.Conn, error) {
+	nc, err := g.opts.Dial(ctx, addr)
+	if err != nil || node < 0 {
+		return nc, err
+	}
+	req := &kmsg.ApiVersionsRequest{
+		Version: 5, ClientSoftwareName: gatewayClient, ClientSoftwareVersion: "1", ClusterID: new(g.view.clusterID()), NodeID: node,
+	}
+	body, err := exchangeOn(ctx, nc, req)
+	// Only the code is read, which leads every version: a node that lacks this one answers in version 0.
+	if err == nil && leadingCode(math.MaxInt16)(req, body) == kerr.RebootstrapRequired.Code {
+		err = fmt.Errorf("%w, %s", errElsewhere, addr)
+	}
+	if err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return nc, nil
+}
+
 // connect dials the link's node, and tells it who the client is. Without TLS a node takes nobody's
 // word, and the link is anonymous.
 func (l *link) connect(ctx context.Context) (net.Conn, error) {
-	nc, err := l.g.opts.Dial(ctx, l.addr)
+	nc, err := l.g.reach(ctx, l.node, l.addr)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +98,7 @@ func (r relay) Begin(ctx context.Context, from access.Origin, mechanism string) 
 func (r relay) begin(ctx context.Context, from access.Origin, mechanism string) (login relayed, v access.Verdict, err error) {
 	node, err := r.g.view.awaitHome(ctx)
 	if addr, _ := r.g.view.address(node); err == nil {
-		login.nc, err = r.g.opts.Dial(ctx, addr)
+		login.nc, err = r.g.reach(ctx, node, addr)
 	}
 	if err != nil {
 		return login, v, fmt.Errorf("%w: %w", access.ErrUnavailable, err)
@@ -140,6 +163,15 @@ func sendSASL(ctx context.Context, nc net.Conn, message any) ([]byte, error) {
 
 // roundTrip asks on a connection that has nothing else under way, and closes it if ctx ends first.
 func roundTrip(ctx context.Context, nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
+	body, err := exchangeOn(ctx, nc, req)
+	if err != nil {
+		return nil, err
+	}
+	return decode(req, body)
+}
+
+// exchangeOn is roundTrip without decoding the response's body.
+func exchangeOn(ctx context.Context, nc net.Conn, req kmsg.Request) ([]byte, error) {
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 	if _, err := nc.Write(newFlight(req, gatewayClient).frame[0]); err != nil {
 		return nil, err
@@ -157,8 +189,5 @@ func roundTrip(ctx context.Context, nc net.Conn, req kmsg.Request) (kmsg.Respons
 		return nil, err
 	}
 	_, body, err := kafka.SplitAnswer(frame, false)
-	if err != nil {
-		return nil, err
-	}
-	return decode(req, body)
+	return body, err
 }

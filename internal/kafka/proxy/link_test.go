@@ -19,7 +19,7 @@ func piped(t *testing.T, wrap func(net.Conn) net.Conn) (*link, net.Conn) {
 	g := &Gateway{answers: &answers{limit: 1 << 20}}
 	g.ctx, g.cancel = context.WithCancel(t.Context())
 	g.opts.Dial = func(context.Context, string) (net.Conn, error) { return wrap(near), nil }
-	l := g.dial(1, "node")
+	l := g.dial(-1, "seed") // which is not asked who it is
 	t.Cleanup(func() {
 		l.close()
 		far.Close()

@@ -33,6 +33,8 @@ type Options struct {
 	// Seeds are Kafka addresses of nodes, HOST:PORT. It is asked while no node can
 	// be reached.
 	Seeds func(context.Context) ([]string, error)
+	// ClusterID is the cluster to serve. Default: that of the first node that answers.
+	ClusterID string
 	// Home names the node that what any node can answer is asked of, if it is
 	// there; 0 for none. Default: none.
 	Home func() int32
@@ -92,6 +94,7 @@ func New(opts Options) (*Gateway, error) {
 	g := &Gateway{opts: opts, log: opts.Logger, answers: &answers{limit: limit}, sessions: make(map[*session]struct{})}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.view = newView(g)
+	g.view.cluster = opts.ClusterID
 	if opts.Now != nil {
 		g.view.now = opts.Now
 	}
@@ -163,6 +166,16 @@ func (g *Gateway) background(f func(context.Context)) bool {
 // Range implements kafka.Forwarder.
 func (g *Gateway) Range(key, least, most int16) (int16, int16, bool) {
 	return g.view.versions(key, least, most)
+}
+
+// Identity implements kafka.Forwarder.
+func (g *Gateway) Identity(ctx context.Context) (string, int32) {
+	if g.view.clusterID() == "" {
+		ctx, cancel := context.WithTimeout(ctx, homeLimit)
+		defer cancel()
+		_, _ = g.view.awaitHome(ctx) // without a node the id stays empty
+	}
+	return g.view.clusterID(), NodeID
 }
 
 // Features implements kafka.Forwarder.

@@ -60,7 +60,7 @@ func TestDetailsFromEveryBroker(t *testing.T) {
 			return len(dirs) > 0 && dirs[0].UsableBytes > 0 && dirs[0].TotalBytes >= dirs[0].UsableBytes
 		})
 		testwait.True(t, addr+" to have a metadata.version", func() bool {
-			versions := ask(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+			versions := ask(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: -1}).(*kmsg.ApiVersionsResponse)
 			return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "metadata.version" })
 		})
 	}

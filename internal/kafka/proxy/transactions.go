@@ -26,6 +26,11 @@ func transactionCode(req kmsg.Request, body []byte) int16 {
 		if len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0 {
 			return resp.Topics[0].Partitions[0].ErrorCode
 		}
+		for _, listed := range resp.Transactions {
+			if len(listed.Topics) > 0 && len(listed.Topics[0].Partitions) > 0 {
+				return listed.Topics[0].Partitions[0].ErrorCode
+			}
+		}
 	case *kmsg.TxnOffsetCommitResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -50,6 +55,7 @@ func refuseTransaction(req kmsg.Request, err *kerr.Error) kmsg.Response {
 		return &kmsg.EndTxnResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}
 	case *kmsg.AddPartitionsToTxnRequest:
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
+		resp.ErrorCode = code // from version 4 on, in place of the topics
 		for _, t := range req.Topics {
 			rt := kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic}
 			for _, index := range t.Partitions {

@@ -118,6 +118,13 @@ func (v *view) closeControl(node int32) {
 	}
 }
 
+// clusterID is empty until the gateway knows its cluster, and then never changes.
+func (v *view) clusterID() string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.cluster
+}
+
 // home is the node that is asked what any node can answer: the same one for all
 // clients, so that they see what others have just changed.
 func (v *view) home() (int32, bool) {

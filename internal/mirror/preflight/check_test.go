@@ -27,6 +27,7 @@ type scriptedSource struct {
 	inUse bool // it has groups, users and other things that do not carry over
 	fails kmsg.Key
 	code  int16
+	id    string // of the cluster, if not the default
 }
 
 func (s scriptedSource) respond(req kmsg.Request, response kmsg.Response) {
@@ -38,6 +39,9 @@ func (s scriptedSource) respond(req kmsg.Request, response kmsg.Response) {
 	switch resp := response.(type) {
 	case *kmsg.MetadataResponse:
 		resp.Topics = []kmsg.MetadataResponseTopic{testkafka.Topic("a", 1, 2), testkafka.Topic("b", 2, 2)}
+		if s.id != "" {
+			resp.ClusterID = &s.id
+		}
 	case *kmsg.DescribeConfigsResponse:
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "a", ErrorCode: code}, {ResourceName: "b"}}
 	case *kmsg.DescribeLogDirsResponse:
@@ -120,6 +124,10 @@ func TestCheck(t *testing.T) {
 	f(scriptedSource{fails: kmsg.Fetch, code: kerr.TopicAuthorizationFailed.Code}, always+", read-denied a, read-denied b")
 	f(scriptedSource{fails: kmsg.DescribeConfigs, code: kerr.UnknownTopicOrPartition.Code}, always+", unchecked a")
 	f(scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenAuthDisabled.Code}, always)
+	anonymous := scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenRequestNotAllowed.Code}
+	f(anonymous, always+", unchecked delegation tokens")
+	anonymous.id = "9ecc4e5a-d06e-422f-96c4-b60060af9eb2" // as raftsman's are
+	f(anonymous, always)
 	m = cluster.Mirror{Topics: []string{"typo"}, Config: map[string]string{tiered: "true"}}
 	f(scriptedSource{fails: kmsg.DescribeACLs, code: kerr.SecurityDisabled.Code}, "no-match typo, not-tiered, "+always)
 	m.Credentials = "missing"

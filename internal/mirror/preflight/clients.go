@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -117,6 +118,9 @@ func (in *inspection) checkTokens(ctx context.Context) error {
 		return nil
 	}
 	if errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
+		if _, err := uuid.Parse(in.sourceID); err == nil {
+			return nil // raftsman has such cluster ids, and no tokens
+		}
 		return errors.New("the source lists them only after a login")
 	}
 	return err

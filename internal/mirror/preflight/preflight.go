@@ -44,6 +44,8 @@ type inspection struct {
 	admin  *kadm.Client
 	topics []*topic
 
+	sourceID string // the source's cluster id
+
 	mu       sync.Mutex
 	findings []report.Finding
 }
@@ -91,6 +93,7 @@ func (in *inspection) run(ctx context.Context) (p report.Preflight, err error) {
 	if err != nil {
 		return p, err
 	}
+	in.sourceID = described.ID
 	in.selectTopics(described.Topics)
 	if strings.EqualFold(in.mirror.Config[tiered], "true") {
 		if err := in.View.StoreAgreed(); err != nil {

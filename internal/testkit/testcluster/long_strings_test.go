@@ -262,7 +262,7 @@ func (l *longStrings) awaitStored(t *testing.T) {
 func longStringCases() []kafkaCase {
 	return []kafkaCase{
 		{request: func(subject) kmsg.Request {
-			return &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+			return &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: -1}
 		}},
 		{request: func(subject) kmsg.Request { return &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"} }},
 		{variant: "configured", consumes: aTopicName, request: func(of subject) kmsg.Request { return configuredTopic(of.topic, "1000") }},

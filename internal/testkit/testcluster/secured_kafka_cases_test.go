@@ -36,7 +36,7 @@ const (
 func kafkaCases(t *testing.T) []kafkaCase {
 	credential := setCredential(t, "table", 1)
 	member := []error{kerr.UnknownMemberID}
-	return append(slices.Concat(configCases(), shareSessionCases(), transactionCases()), []kafkaCase{
+	return append(slices.Concat(configCases(), shareSessionCases(), transactionCases(), absentCases()), []kafkaCase{
 		{needs: allOf(onTopic(opWrite)), from: 3, byID: 13, request: func(of subject) kmsg.Request {
 			req := produceTo(of.topic, "more")
 			req.Topics[0].TopicID = of.topicID
@@ -208,13 +208,34 @@ func configCases() (cases []kafkaCase) {
 	return cases
 }
 
+// absentCases are of features that raftsman lacks. Whoever has logged in is told so.
+func absentCases() (cases []kafkaCase) {
+	for refusal, keys := range map[error][]kmsg.Key{
+		kerr.DelegationTokenAuthDisabled: {kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken},
+		kerr.UnsupportedVersion: {
+			kmsg.UnregisterBroker, kmsg.UnregisterController, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter,
+			kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState, kmsg.ReadShareGroupStateSummary,
+			kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupDescribe, kmsg.StreamsGroupTopologyDescriptionUpdate,
+		},
+	} {
+		for _, key := range keys {
+			cases = append(cases, kafkaCase{harmless: []error{refusal}, request: func(subject) kmsg.Request { return key.Request() }})
+		}
+	}
+	return cases
+}
+
 // transactionCases come from a producer that does not hold the id, so they change nothing.
 func transactionCases() []kafkaCase {
 	const producer = 1 << 40
 	stranger := []error{kerr.InvalidProducerIDMapping}
 	return []kafkaCase{
 		{needs: allOf(onTransaction(opWrite), onTopic(opWrite)), harmless: stranger, request: func(of subject) kmsg.Request {
-			return &kmsg.AddPartitionsToTxnRequest{TransactionalID: transactionID, ProducerID: producer, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}
+			req := &kmsg.AddPartitionsToTxnRequest{TransactionalID: transactionID, ProducerID: producer, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}
+			req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{
+				{TransactionalID: transactionID, ProducerID: producer, Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: of.topic, Partitions: []int32{0}}}},
+			}
+			return req
 		}},
 		{needs: allOf(onTransaction(opWrite), onGroup(opRead)), harmless: stranger, request: func(of subject) kmsg.Request {
 			return &kmsg.AddOffsetsToTxnRequest{TransactionalID: transactionID, ProducerID: producer, Group: of.group}
