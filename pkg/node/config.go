@@ -186,10 +186,9 @@ type Config struct {
 	// each node, and at least 8.
 	RebalanceMoves int
 	// ShardsPerNode is how many raft groups each node leads before new partitions share them, when
-	// this node is the controller (--shards-per-node). Default: one, which is split when it keeps
+	// this node is the controller (--shards-per-node). Default 1. A shard is split when it keeps
 	// a core busy. -1 (0 for the flag), and RaftStoreBoltDB: each partition has its own.
-	ShardsPerNode    int
-	shardsFollowLoad bool // ShardsPerNode was not set
+	ShardsPerNode int
 	// ReplicaRebuildDelay is how long a node may be away before its replicas are
 	// rebuilt on others, when this node is the winner (--replica-rebuild-delay).
 	// Default 10 min; negative (0 for the flag): never.
@@ -504,9 +503,7 @@ func (c *Config) setDefaults() {
 	or(&c.CompactionRate, 50<<20)
 	or(&c.ScrubRate, 4<<20)
 	or(&c.ScrubPause, time.Minute)
-	if c.ShardsPerNode == 0 {
-		c.ShardsPerNode, c.shardsFollowLoad = 1, true
-	}
+	or(&c.ShardsPerNode, 1)
 	or(&c.ReplicaRebuildDelay, 10*time.Minute)
 	or(&c.LeaderReturnDelay, 45*time.Second)
 	or(&c.DrainTimeout, 30*time.Second)

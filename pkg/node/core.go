@@ -295,7 +295,6 @@ func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds, Board: n.cfg.board,
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
-		AutoShards:   n.cfg.shardsFollowLoad,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, Purged: n.tierStore.Purged,
 		StopObstacles: func(node int32) []health.Obstacle { return n.admin.StopObstacles(node, nil) },
 	}, n.log)

@@ -25,10 +25,6 @@ func (c *Config) clusterFlags() map[string]string {
 	if c.MaxProducerMemory != c.MemoryLimit/8 {
 		producerMemory = units.FormatSize(c.MaxProducerMemory)
 	}
-	shards := number(c.ShardsPerNode)
-	if c.shardsFollowLoad {
-		shards = "unset"
-	}
 	flags := map[string]string{
 		// These decide about replicated data.
 		cluster.FlagOffsetsRetention: duration(groups.OffsetsRetention),
@@ -42,7 +38,7 @@ func (c *Config) clusterFlags() map[string]string {
 		"default-replication-factor":       number(int(c.DefaultReplicationFactor)),
 		"raise-two-replicas":               strconv.FormatBool(c.RaiseTwoReplicas),
 		"message-max-bytes":                number(int(c.MessageMaxBytes)),
-		"shards-per-node":                  shards,
+		"shards-per-node":                  number(c.ShardsPerNode),
 		"rebalance-moves":                  number(c.RebalanceMoves),
 		"offsets-topic-partitions":         number(int(c.Groups.TopicPartitions)),
 		"offsets-topic-replication-factor": number(int(c.Groups.TopicReplicationFactor)),

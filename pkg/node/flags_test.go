@@ -38,12 +38,3 @@ func TestUnequalMachinesPublishEqualFlags(t *testing.T) {
 		t.Errorf("%v differs from %v", a, b)
 	}
 }
-
-func TestUnsetShardsDifferFromOne(t *testing.T) {
-	unset, one := Config{}, Config{ShardsPerNode: 1}
-	unset.setDefaults()
-	one.setDefaults()
-	if a, b := unset.clusterFlags()["shards-per-node"], one.clusterFlags()["shards-per-node"]; a != "unset" || b != "1" {
-		t.Errorf("they are published as %q and %q", a, b)
-	}
-}

@@ -56,9 +56,6 @@ func (f *nodeFlags) fitted() node.Config {
 	if f.from["rebalance-moves"] == "default" {
 		c.RebalanceMoves = 0
 	}
-	if f.from["shards-per-node"] == "default" {
-		c.ShardsPerNode = 0
-	}
 	return c
 }
 

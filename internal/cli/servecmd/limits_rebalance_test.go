@@ -21,8 +21,8 @@ func TestRebalanceLimitsAdaptOnlyIfUnset(t *testing.T) {
 	check(50<<20, 0, "")
 }
 
-func TestShardsFollowTheLoadOnlyIfUnset(t *testing.T) {
-	for file, want := range map[string]int{"": 0, "shards-per-node: 4\n": 4, "shards-per-node: 0\n": -1} {
+func TestDefaultOfShardsPerNodeIsOne(t *testing.T) {
+	for file, want := range map[string]int{"": 1, "shards-per-node: 1\n": 1, "shards-per-node: 4\n": 4, "shards-per-node: 0\n": -1} {
 		flags, _, err := settingsFor(t, file)
 		if err != nil {
 			t.Fatal(err)

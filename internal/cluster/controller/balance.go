@@ -26,8 +26,8 @@ func (w *world) calm() bool {
 	})
 }
 
-// balance moves replicas from full nodes to empty ones. It spreads each raft group over the racks,
-// then evens out partitions per node, then bytes. It tolerates a difference of one partition.
+// balance moves replicas from full nodes to empty ones. It spreads each raft group over the racks and each topic
+// over the nodes, then evens out partitions per node, then bytes. It tolerates a difference of one partition.
 func balance(w *world) {
 	if !w.calm() {
 		return
@@ -43,7 +43,11 @@ func balance(w *world) {
 	if outage {
 		w.reserveForRebuild()
 	}
+	w.spreading() // counts from here on
 	w.spreadRacks()
+	if !outage && !w.pending && spreadTopics(w) {
+		return
+	}
 	for _, system := range []bool{false, true} {
 		b, before := balancer{world: w, system: system}, len(w.changes)
 		for w.budget > 0 && b.level() {
@@ -111,10 +115,7 @@ func (w *world) spreadRacks() {
 
 // move gives the place of one replica to another node.
 func (w *world) move(g *raftGroup, index int, to *node, why string) {
-	replicas := slices.Clone(g.Replicas)
-	replicas[index] = cluster.Replica{Node: to.id, Incarnation: to.incarnation}
-	w.replace(g, replicas, why)
-	w.budget--
+	w.moveTo(g, replaced(g.nodes, g.nodes[index], to), why)
 }
 
 // balancer finds what to move from one node to another.
@@ -233,7 +234,7 @@ func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit
 		if g.touched {
 			continue
 		}
-		r := b.reach(g, g.weight(), g.bytes, from, racks, takers, want)
+		r := b.reach(g, g.weight(), g.bytes, from, racks, takers, want, func(to *node) bool { return b.mayMove(g, from, to) })
 		if r > rank || r == len(takers) {
 			continue
 		}
@@ -250,6 +251,18 @@ func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit
 	}
 	b.move(best, slices.Index(best.nodes, from), takers[rank], why)
 	return true
+}
+
+// mayMove reports whether a raft group may move for the sake of the nodes' totals. A shard that leaves those that it
+// would be merged with costs as much as a split, so it needs as good a reason.
+func (b *balancer) mayMove(g *raftGroup, from, to *node) bool {
+	if g.ID.IsShard() && len(b.mergedWith(g)) > 1 {
+		worthAShard := farApart(from.replicas, to.replicas) || from.bytes-to.bytes >= max(minBytesApart, from.bytes*byteSlack/100)
+		if !worthAShard || b.moving > 0 && !b.hasOutage() {
+			return false
+		}
+	}
+	return b.keepsSpread(g, replaced(g.nodes, from, to))
 }
 
 // choice is the takers of one rack that a node may give to, by their ranks.
@@ -276,7 +289,7 @@ func (b *balancer) byRack(from *node, takers []*node, want wanted) (racks []choi
 
 // reach returns the rank of the best taker for from's replica of a raft group, or len(takers). weight
 // and bytes are those of the partitions that would move.
-func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, racks []choice, takers []*node, want wanted) int {
+func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, racks []choice, takers []*node, want wanted, allowed func(to *node) bool) int {
 	best := len(takers)
 	for _, c := range racks {
 		if c.rack != from.rack {
@@ -301,7 +314,7 @@ func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, rack
 			if from == g.nodes[0] && !to.wantsLeads() {
 				continue
 			}
-			if want(to, bytes, weight) && to.holds(weight, g.portion(bytes)) && !slices.Contains(g.nodes, to) {
+			if want(to, bytes, weight) && to.holds(weight, g.portion(bytes)) && !slices.Contains(g.nodes, to) && allowed(to) {
 				best = rank
 				break
 			}

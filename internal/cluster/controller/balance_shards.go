@@ -2,8 +2,6 @@ package controller
 
 import (
 	"slices"
-
-	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // splitSlack is how far a node's replicas or leaderships may be from the average, and from
@@ -76,18 +74,23 @@ func (b *balancer) splitToLevel() bool {
 		if len(racks) == 0 {
 			continue
 		}
-		for _, g := range b.shards {
-			if !slices.Contains(g.nodes, from) {
-				continue
-			}
+		shards := slices.DeleteFunc(slices.Clone(b.shards), func(g *raftGroup) bool { return !slices.Contains(g.nodes, from) })
+		// Those that it follows come first, because a leader that moves can unsettle the topics.
+		slices.SortStableFunc(shards, func(x, y *raftGroup) int {
+			return min(slices.Index(y.nodes, from), 1) - min(slices.Index(x.nodes, from), 1)
+		})
+		for _, g := range shards {
 			free := b.detachable(g)
 			if len(free) == 0 {
 				continue
 			}
+			harmless := func(to *node) []*partition { return b.spreading().harmless(g, free, replaced(g.nodes, from, to)) }
+			takesSome := func(to *node) bool { return to.fitting(harmless(to)) > 0 }
 			// A node without room for a quarter of the shard is left alone, or small splits would fill its disk.
-			if rank := b.reach(g, 1, max(g.bytes/4, free[0].bytes), from, racks, takers, want); rank < len(takers) {
-				n := min(b.spare(from, takers[rank]), takers[rank].fitting(free), len(g.partitions)-1)
-				b.split(g, free[:n], "no whole shard can balance the nodes")
+			if rank := b.reach(g, 1, max(g.bytes/4, free[0].bytes), from, racks, takers, want, takesSome); rank < len(takers) {
+				some := harmless(takers[rank])
+				n := min(b.spare(from, takers[rank]), takers[rank].fitting(some), len(g.partitions)-1)
+				b.split(g, some[:n], "no whole shard can balance the nodes")
 				return true
 			}
 		}
@@ -102,11 +105,10 @@ func (w *world) reorderShards(room int) {
 		if room <= 0 || g.weight() < 2 || !w.movable(g) {
 			continue
 		}
-		best := g.leastPreferred()
-		if from, to := g.nodes[0], g.nodes[best]; from.leads-to.leads > g.weight() {
+		from, to := g.nodes[0], g.nodes[g.leastPreferred()]
+		if from.leads-to.leads > g.weight() && w.keepsSpread(g, ledFirst(g.nodes, to)) {
 			room--
-			replicas := slices.Concat([]cluster.Replica{g.Replicas[best]}, g.Replicas[:best], g.Replicas[best+1:])
-			w.replace(g, replicas, "balancing leaderships")
+			w.moveTo(g, ledFirst(g.nodes, to), "balancing leaderships")
 		}
 	}
 }
@@ -119,25 +121,4 @@ func (g *raftGroup) leastPreferred() (best int) {
 		}
 	}
 	return best
-}
-
-// splitToLead splits off partitions that can then get another preferred leader, if no whole shard is
-// small enough.
-func (w *world) splitToLead() {
-	if !slices.ContainsFunc(w.takers, w.outliers(func(n *node) int { return n.leads })) {
-		return
-	}
-	var best *raftGroup
-	most := 1
-	for _, g := range w.shards {
-		high, low := g.nodes[0].leads, g.nodes[g.leastPreferred()].leads
-		// reorder takes nothing from a drained node, so a merge would undo that split.
-		if gap := high - low; g.nodes[0].takes() && gap > most && farApart(high, low) && len(w.detachable(g)) > 0 {
-			best, most = g, gap
-		}
-	}
-	if best != nil {
-		free := w.detachable(best)
-		w.split(best, free[:min(most/2, len(free), len(best.partitions)-1)], "no whole shard can balance the leaderships")
-	}
 }

@@ -136,7 +136,7 @@ func TestFirstShardsAreSpreadEvenly(t *testing.T) {
 		for _, size := range []int{1, 8 * len(racks)} {
 			for internal := range 9 {
 				m := newShardModel(t, 0)
-				m.facts.ShardsPerNode, m.facts.AutoShards = 1, true
+				m.facts.ShardsPerNode = 1
 				for _, rack := range racks {
 					m.addNodes(string(rack) + "/0")
 				}
@@ -159,26 +159,21 @@ func TestFirstShardsAreSpreadEvenly(t *testing.T) {
 
 func TestRacksOfDifferentSizesAreFilledEvenly(t *testing.T) {
 	for _, racks := range []string{"aabbc", "aaabb", "aaabbcc", "aaabbbcc", "aabbccd"} {
-		for _, auto := range []bool{true, false} {
-			m := newShardModel(t, 0)
-			m.facts.ShardsPerNode, m.facts.AutoShards = 1, auto
-			for _, rack := range racks {
-				m.addNodes(string(rack) + "/0")
-			}
-			m.say("paused")
-			for i := range 30 {
-				m.say("topic t%[1]d id=t%[1]d partitions=12 rf=3", i)
-				m.settle()
-			}
-			if !auto && len(m.Shards) != len(racks) {
-				t.Errorf("racks %s, automatic %t: %d shards", racks, auto, len(m.Shards))
-			}
-			replicas, _ := m.counts()
-			for a, more := range replicas {
-				for b, fewer := range replicas {
-					if auto && racks[a-1] == racks[b-1] && 100*more > 120*fewer {
-						t.Errorf("racks %s: node %d has %d replicas, and node %d has %d", racks, a, more, b, fewer)
-					}
+		m := newShardModel(t, 0)
+		m.facts.ShardsPerNode = 1
+		for _, rack := range racks {
+			m.addNodes(string(rack) + "/0")
+		}
+		m.say("paused")
+		for i := range 30 {
+			m.say("topic t%[1]d id=t%[1]d partitions=12 rf=3", i)
+			m.settle()
+		}
+		replicas, _ := m.counts()
+		for a, more := range replicas {
+			for b, fewer := range replicas {
+				if racks[a-1] == racks[b-1] && 100*more > 120*fewer {
+					t.Errorf("racks %s: node %d has %d replicas, and node %d has %d", racks, a, more, b, fewer)
 				}
 			}
 		}
@@ -187,7 +182,7 @@ func TestRacksOfDifferentSizesAreFilledEvenly(t *testing.T) {
 
 func TestNewTopicDoesNotPileOntoANewNode(t *testing.T) {
 	m := newShardModel(t, 6)
-	m.facts.ShardsPerNode, m.facts.AutoShards = 1, true
+	m.facts.ShardsPerNode = 1
 	m.say("paused")
 	m.say("topic a id=a partitions=120 rf=3")
 	m.settle()

@@ -63,7 +63,8 @@ func TestNewNodeDiesWhileFilled(t *testing.T) {
 			s.step(tp)
 		}
 	}
-	s.round()
+	s.round() // the topic's last leaders
+	s.round() // its first followers
 	if s.moves != 16 {
 		t.Fatalf("%d replicas were moved, half of 16 are to be on their way", s.moves)
 	}

@@ -25,7 +25,7 @@
 //   - splitLarge splits shards that exceed their limits. Operations and the balancer also split.
 //   - enlarge, followSize and raiseProvisional adjust replication factors. raiseRecovered adds what a recovery could not.
 //   - followShards updates the copy of a shard's placement in its partitions' assignments.
-//   - balance evens out racks, partitions and bytes, and balanceLeaders the preferred leaders.
+//   - balance evens out racks, topics, partitions and bytes, and balanceLeaders the preferred leaders.
 //
 // Whatever cannot be done is reported as a Blocked change, once per reason.
 //
@@ -42,15 +42,36 @@
 //   - one of its partitions receives 16 MiB/s for a minute;
 //   - applying its entries takes half of ten seconds, and its leader has more cores than shards that receive
 //     1 MiB/s. A node that waits for its cores or its disk gains nothing from a split, and gets none;
-//   - no whole shard is small enough to balance the nodes, or to fit on the node that must take it.
+//   - no whole shard is small enough to spread a topic, to balance the nodes, or to fit on the node that must take it.
 //
 // The balancer merges shards up to 256 partitions and 8 GiB. It skips those that receive 1 MiB/s, have a
 // snapshot of 1 MiB, or were recovered.
 //
+// # Topics
+//
+// spreadTopics evens out three kinds of share. An earlier one outweighs the later ones, and all outweigh the nodes' totals:
+//
+//  1. the preferred leaders of each topic with records, exactly;
+//  2. the preferred leaders of all partitions in shards together, within a tenth;
+//  3. the replicas of each topic with records, within a tenth or one replica. They are exact if one partition has a
+//     tenth of a node's bytes.
+//
+// A share's cost is the sum of the squares by which the nodes miss that. Each change of the spreader lowers the costs,
+// and the rest of the balancer never raises them (keepsSpread). A split takes just the partitions whose move would lower
+// them, so the next plan moves the new shard. That is why the balancer comes to an end.
+//
+// Partitions that get another leader go to the nodes of a shard that this leader already has. That can copy more replicas
+// than the change needs, but a merge then leaves one shard. levelFollowers evens out the followers of those shards as a
+// whole. If each node leads one shard and follows as many as the others, even leaders give nearly even replicas.
+// Shards that are too large for a merge take the way with the fewest copies.
+//
+// The index remembers how far each topic is from even. A plan counts the partitions of a topic only if it is uneven, if it
+// has changed, or if the nodes have.
+//
 // # When the balancer waits
 //
 // It waits a minute after a topic is created or deleted, and five minutes after a node goes down. Balancing
-// of bytes and leaders waits until that node is back or holds no replicas. For a day it moves nothing to a
+// of topics, bytes and leaders waits until that node is back or holds no replicas. For a day it moves nothing to a
 // node from which an operator took three quarters of the replicas, and at least two.
 //
 // # Settled raft groups

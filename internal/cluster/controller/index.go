@@ -20,6 +20,10 @@ type index struct {
 	open   map[string]bool
 
 	provisional map[string]bool // the topics with Topic.Provisional
+
+	divisible  map[string]*topicIndex // the topics with several partitions
+	members    string                 // the nodes that topics are spread over
+	membership int                    // counts the changes of members
 }
 
 // sizes are bytes by topic and partition.
@@ -37,7 +41,7 @@ type shardIndex struct {
 func newIndex() *index {
 	return &index{
 		topics: map[string][]*partition{}, shards: map[int32]*shardIndex{}, sizes: map[int32]sizes{}, growth: map[int32]sizes{},
-		open: map[string]bool{}, provisional: map[string]bool{},
+		open: map[string]bool{}, provisional: map[string]bool{}, divisible: map[string]*topicIndex{},
 	}
 }
 
@@ -140,6 +144,7 @@ func (x *index) relist(name string, strays []int32) {
 	if x.topics[name] = all; len(all) == 0 {
 		delete(x.topics, name)
 	}
+	x.relistDivisible(name, all)
 	byTopic := func(p *partition, topic string) int { return cmp.Compare(p.tp.Topic, topic) }
 	for number, partitions := range byShard {
 		s := x.shard(number)
@@ -147,6 +152,19 @@ func (x *index) relist(name string, strays []int32) {
 		to, _ := slices.BinarySearchFunc(s.partitions, name+"\x00", byTopic)
 		s.partitions, s.sizedBy = slices.Replace(s.partitions, from, to, partitions...), 0
 	}
+}
+
+// relistDivisible forgets how a topic was spread.
+func (x *index) relistDivisible(name string, partitions []*partition) {
+	if len(partitions) < 2 {
+		delete(x.divisible, name)
+		return
+	}
+	t := &topicIndex{name: name, partitions: partitions}
+	for _, p := range partitions {
+		p.topic = t
+	}
+	x.divisible[name] = t
 }
 
 // outdateSizes marks the shards with a partition that has one size in these, and another or none in those.

@@ -26,9 +26,6 @@ func balanceLeaders(w *world) {
 	if w.reorder(room, false); len(w.changes) == before && len(w.facts.Replicas) > 0 {
 		w.reorder(room, true)
 	}
-	if len(w.changes) == before && w.moving == 0 {
-		w.splitToLead()
-	}
 }
 
 // reorder changes the preferred leaders of up to room raft groups with one partition each. system
@@ -49,7 +46,7 @@ func (w *world) reorder(room int, system bool) {
 		all = append(all, g.nodes...)
 		members = append(members, all[from:len(all):len(all)])
 	}
-	levelLeaders(w.takers, members, room)
+	levelLeaders(w.takers, members, room, &spreadGuard{world: w, groups: groups, changed: map[*topicIndex]bool{}})
 	for i, g := range groups {
 		if members[i][0] == g.nodes[0] {
 			continue
@@ -64,6 +61,44 @@ func (w *world) reorder(room int, system bool) {
 		g.nodes[0].leads++ // levelLeaders has counted what replace counts again
 		members[i][0].leads--
 		w.replace(g, replicas, "balancing leaderships")
+	}
+}
+
+// spreadGuard keeps levelLeaders from unsettling the topics. A nil guard allows everything.
+type spreadGuard struct {
+	*world
+	groups []*raftGroup // in the order of levelLeaders
+	// changed are the topics whose counts are outdated. nil stands for all partitions in shards.
+	changed map[*topicIndex]bool
+}
+
+// counts returns the keys of changed that a raft group counts for.
+func (k *spreadGuard) counts(g *raftGroup) (keys []*topicIndex) {
+	if g.ID.IsShard() {
+		keys = append(keys, nil)
+	}
+	if len(g.partitions) > 0 && g.partitions[0].topic.hasRecords() {
+		keys = append(keys, g.partitions[0].topic)
+	}
+	return keys
+}
+
+func (k *spreadGuard) allows(partition int, leader *node) bool {
+	if k == nil {
+		return true
+	}
+	g := k.groups[partition]
+	keys := k.counts(g)
+	outdated := slices.ContainsFunc(keys, func(t *topicIndex) bool { return k.changed[t] })
+	return len(keys) == 0 || !outdated && k.keepsSpread(g, ledFirst(g.nodes, leader))
+}
+
+func (k *spreadGuard) note(partition int) {
+	if k == nil {
+		return
+	}
+	for _, t := range k.counts(k.groups[partition]) {
+		k.changed[t] = true
 	}
 }
 
@@ -88,7 +123,7 @@ func apart(nodes []*node, of func(*node) int) int {
 // least twice less, along a chain of partitions: the first partition's leader
 // hands to a member, which hands another partition on, and so forth. Each
 // step lowers the sum of squares, so there is an end; steps bounds it.
-func levelLeaders(nodes []*node, placed [][]*node, steps int) {
+func levelLeaders(nodes []*node, placed [][]*node, steps int, guard *spreadGuard) {
 	leaders := map[*node][]int{} // partitions that a node is the preferred leader of
 	for i, members := range placed {
 		leaders[members[0]] = append(leaders[members[0]], i)
@@ -100,7 +135,7 @@ func levelLeaders(nodes []*node, placed [][]*node, steps int) {
 		if len(order) > 0 {
 			least = order[len(order)-1].leads
 		}
-		if !slices.ContainsFunc(order, func(n *node) bool { return handDown(n, least, leaders, placed) }) {
+		if !slices.ContainsFunc(order, func(n *node) bool { return handDown(n, least, leaders, placed, guard) }) {
 			return
 		}
 	}
@@ -108,7 +143,7 @@ func levelLeaders(nodes []*node, placed [][]*node, steps int) {
 
 // handDown moves one leadership of from to the least preferred node that can
 // be reached, if that is worth it. None is preferred less often than least.
-func handDown(from *node, least int, leaders map[*node][]int, placed [][]*node) bool {
+func handDown(from *node, least int, leaders map[*node][]int, placed [][]*node, guard *spreadGuard) bool {
 	if from.leads-least < 2 {
 		return false
 	}
@@ -122,7 +157,7 @@ search:
 	for queue := []*node{from}; len(queue) > 0; queue = queue[1:] {
 		for _, p := range leaders[queue[0]] {
 			for _, member := range placed[p][1:] {
-				if _, seen := came[member]; seen || !member.wantsLeads() {
+				if _, seen := came[member]; seen || !member.wantsLeads() || !guard.allows(p, member) {
 					continue
 				}
 				came[member] = step{queue[0], p}
@@ -141,6 +176,7 @@ search:
 	}
 	for to := best; to != from; {
 		s := came[to]
+		guard.note(s.partition)
 		members := placed[s.partition]
 		i := slices.Index(members, to)
 		members[0], members[i] = members[i], members[0]

@@ -167,6 +167,22 @@ func (w *world) surplus(accept func(*raftGroup) bool) (merges [][]*raftGroup) {
 	return merges
 }
 
+// mergedWith returns the shards that the balancer will merge a raft group with, including itself.
+func (w *world) mergedWith(g *raftGroup) []*raftGroup {
+	if w.merges == nil {
+		w.merges = map[*raftGroup][]*raftGroup{}
+		for _, sources := range w.surplus(func(*raftGroup) bool { return w.cannotMerge() == "" }) {
+			for _, source := range sources {
+				w.merges[source] = sources
+			}
+		}
+	}
+	if sources := w.merges[g]; sources != nil {
+		return sources
+	}
+	return []*raftGroup{g}
+}
+
 // mergeable reports whether a shard may be merged although nobody has named it. A recovered one may not,
 // because its quarantined replicas are deleted with it.
 func (w *world) mergeable(g *raftGroup) bool {

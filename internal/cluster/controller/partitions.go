@@ -18,7 +18,8 @@ type partition struct {
 	reordered          bool       // this plan changes its order of followers
 	listedIn           int32      // its shard in the view, which a planner does not change
 	bytes              int64
-	growth             int64 // that retention will allow
+	growth             int64       // that retention will allow
+	topic              *topicIndex // nil if the topic has no other partition
 }
 
 func (w *world) isDeleted(p *partition) bool {

@@ -27,6 +27,9 @@ func place(w *world) {
 				continue
 			}
 		}
+		if ever < topic.Partitions {
+			w.countLeaders(w.solos[name])
+		}
 		for _, a := range w.index.topics[name][:topic.Partitions] {
 			tp, index := a.tp, a.tp.Partition
 			if len(a.Replicas) > 0 {
@@ -68,13 +71,14 @@ func place(w *world) {
 			}
 			placed, leaders = append(placed, chosen), append(leaders, w.chooseLeader(chosen))
 			addLoad(chosen, 1, 0)
+			chosen[0].ofTopic++
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Place, TP: tp, Topic: topic, CounterRevision: w.ids.revision,
 				Assignment: cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1}},
 			})
 		}
 	}
-	levelLeaders(w.takers, leaders, 10*len(w.takers))
+	levelLeaders(w.takers, leaders, 10*len(w.takers), nil)
 	for i := range w.changes[first:] {
 		c := &w.changes[first+i]
 		if c.Kind != cluster.Place {
@@ -91,6 +95,18 @@ func place(w *world) {
 		c.NewIDs = len(c.Assignment.Replicas)
 	}
 	shared.write()
+}
+
+// countLeaders sets node.ofTopic from a topic's raft groups.
+func (w *world) countLeaders(groups []*raftGroup) {
+	for _, n := range w.candidates {
+		n.ofTopic = 0
+	}
+	for _, g := range groups {
+		if len(g.nodes) > 0 {
+			g.nodes[0].ofTopic++
+		}
+	}
 }
 
 func tooFewNodes(factor int) string {
@@ -145,7 +161,7 @@ func (w *world) chooseLeader(chosen []*node) []*node {
 	}
 	near := w.neighbours()
 	leader := slices.MinFunc(chosen, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(a.leads, b.leads), cmp.Compare(near.sum(near.led, a, chosen), near.sum(near.led, b, chosen)))
+		return cmp.Or(cmp.Compare(a.leads, b.leads), cmp.Compare(a.ofTopic, b.ofTopic), cmp.Compare(near.sum(near.led, a, chosen), near.sum(near.led, b, chosen)))
 	})
 	at := slices.Index(chosen, leader)
 	chosen[0], chosen[at] = leader, chosen[0]

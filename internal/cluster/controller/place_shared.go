@@ -116,8 +116,8 @@ const unevenRackShards = 4
 
 // shardsPerNode returns how many shards a node leads before new partitions share them.
 func (s *sharing) shardsPerNode(factor int) int {
-	if s.facts.AutoShards && len(s.takers) > factor && slices.ContainsFunc(s.takers, func(n *node) bool { return n.rack.nodes != s.takers[0].rack.nodes }) {
-		return unevenRackShards
+	if len(s.takers) > factor && slices.ContainsFunc(s.takers, func(n *node) bool { return n.rack.nodes != s.takers[0].rack.nodes }) {
+		return max(unevenRackShards, s.facts.ShardsPerNode)
 	}
 	return s.facts.ShardsPerNode
 }

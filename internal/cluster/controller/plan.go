@@ -24,9 +24,8 @@ type Options struct {
 	ScaleMoves   bool          // Moves is a minimum, and the limit grows with the cluster
 	AdaptiveRate bool          // Rate is a minimum
 	// ShardsPerNode is how many shards each node leads before new partitions share them; 0: none are made.
+	// It gets more where one keeps a core busy, or where racks differ in size.
 	ShardsPerNode int
-	// AutoShards adds shards beyond ShardsPerNode where one keeps a core busy, or where racks differ in size.
-	AutoShards bool
 	// SystemTopics tells how many replicas topics of the system shall have at least.
 	SystemTopics func(*cluster.View) map[string]int
 	// Met returns the last registration of each node, also of those that are away. It may be nil.

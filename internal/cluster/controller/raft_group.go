@@ -145,7 +145,11 @@ func setSizes(partitions []*partition, reported cluster.NodeStatus) (sum int64, 
 		if i == 0 || p.tp.Topic != partitions[i-1].tp.Topic {
 			bytes, growth = reported.Bytes[p.tp.Topic], reported.Growth[p.tp.Topic]
 		}
-		p.bytes = max(bytes[p.tp.Partition], 0)
+		size := max(bytes[p.tp.Partition], 0)
+		if p.topic != nil {
+			p.topic.bytes += size - p.bytes
+		}
+		p.bytes = size
 		p.growth = cluster.GrowthOf(p.bytes, growth[p.tp.Partition])
 		sum += p.bytes
 		grown.add(p.growths())

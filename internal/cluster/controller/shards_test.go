@@ -49,9 +49,12 @@ func (m *shardModel) tell() {
 		}
 	}
 	for tp, bytes := range m.bytes {
-		replicas := m.Shards[m.Assignments.Get(tp).Shard].Replicas
-		leader := slices.IndexFunc(replicas, func(r cluster.Replica) bool { _, up := m.Nodes[r.Node]; return up })
-		reported := m.Status[replicas[leader].Node].Bytes
+		a := m.Assignments.Get(tp)
+		if a.Shard != 0 {
+			a.Placement = m.Shards[a.Shard].Placement
+		}
+		leader := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { _, up := m.Nodes[r.Node]; return up })
+		reported := m.Status[a.Replicas[leader].Node].Bytes
 		if reported[tp.Topic] == nil {
 			reported[tp.Topic] = map[int32]int64{}
 		}

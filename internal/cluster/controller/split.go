@@ -144,7 +144,7 @@ func splitLarge(w *world) {
 			if i := slices.IndexFunc(g.partitions, func(m *partition) bool { return slices.Contains(g.status.Hot, m.Slot) }); i >= 0 {
 				w.split(g, g.partitions[i:i+1], "it is busy enough to be alone")
 			}
-		case g.status.Overloaded && g.status.Busy && w.facts.AutoShards: // one that is not Busy would be merged again
+		case g.status.Overloaded && g.status.Busy: // one that is not Busy would be merged again
 			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "applying that one's entries takes half of the time")
 		}
 	}

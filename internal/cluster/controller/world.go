@@ -36,6 +36,7 @@ type node struct {
 	needed      bool  // see markNeeded
 	beside      int32 // partitions that it shares with those chosen so far, while one is placed
 	follows     int   // open shards that it follows, while a shard is placed
+	ofTopic     int   // preferred leaderships in the topic whose partitions get their own raft groups
 }
 
 // takes says that the node may get new replicas.
@@ -93,6 +94,8 @@ type world struct {
 	misfit   misfit
 	unraised shortage // further replicas that raft groups find no room for
 	shares   *neighbours
+	spread   *spreading
+	merges   map[*raftGroup][]*raftGroup // see mergedWith
 	changes  []Change
 }
 
@@ -264,6 +267,9 @@ func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string)
 			n.disk.used = n.disk.used.plus(g.footprint())
 			w.noteArrival(n)
 		}
+	}
+	if w.spread != nil {
+		w.spread.shift(g.partitions, g.nodes, nodes)
 	}
 	addLoad(g.nodes, -g.weight(), -g.bytes)
 	addLoad(nodes, g.weight(), g.bytes)

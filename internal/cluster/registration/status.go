@@ -103,7 +103,8 @@ func (p *statusPace) wrote(now time.Time, by *election.Session, s cluster.NodeSt
 }
 
 // resized says whether partitions have grown and shrunk by so much in all that it
-// matters, or one by so much that it may not fit where it is moved.
+// matters, or one by so much that it may not fit where it is moved. A topic's first
+// records matter too, because the balancer then spreads it.
 func resized(old, now map[string]map[int32]int64, least int64) bool {
 	var sum, changed int64
 	outgrown := false
@@ -114,6 +115,9 @@ func resized(old, now map[string]map[int32]int64, least int64) bool {
 		}
 	}
 	for topic, sizes := range now {
+		if hasRecords(sizes) && !hasRecords(old[topic]) {
+			return true
+		}
 		for index, size := range sizes {
 			was, known := old[topic][index]
 			if !known {
@@ -146,6 +150,15 @@ func leastChange(capacity int64) int64 {
 		return usual
 	}
 	return min(max(capacity/64, 1<<20), usual)
+}
+
+func hasRecords(sizes map[int32]int64) bool {
+	for _, size := range sizes {
+		if size > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // matters says whether the balancer may decide otherwise since so many bytes have

@@ -89,6 +89,18 @@ func TestOnePartitionGrows(t *testing.T) {
 	}
 }
 
+func TestFirstRecordsOfATopicMatter(t *testing.T) {
+	sizes := func(first, second int64) map[string]map[int32]int64 {
+		return map[string]map[int32]int64{"large": {0: 2 << 40}, "t": {0: first, 1: second}}
+	}
+	if !resized(sizes(0, 0), sizes(70, 0), leastChange(0)) {
+		t.Error("the first records do not matter")
+	}
+	if resized(sizes(70, 0), sizes(70, 70), leastChange(0)) {
+		t.Error("the second records matter")
+	}
+}
+
 // TestStatusUnderLoad: etcd keeps all that is ever written to it, until somebody
 // compacts it. The balancer has to know sizes to a tenth all the same.
 func TestStatusUnderLoad(t *testing.T) {
