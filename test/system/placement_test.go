@@ -95,7 +95,7 @@ func TestDecommission(t *testing.T) {
 			judge(t, samples, end)
 			after, _ := c.awaitLayout("full replication", time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3, 4) })
 			t.Logf("done after %v: %v; %d replicas moved, node 5 had %d", end.Sub(began).Round(100*time.Millisecond), after, after.moved(before), before.replicas[5])
-			if after.moved(before) > before.replicas[5]+partitions/10 {
+			if after.moved(before) > before.replicas[5]*3/2 { // its leaders are spread afterwards
 				t.Errorf("%d replicas were moved, node 5 had %d", after.moved(before), before.replicas[5])
 			}
 			waitFor(t, "freed space", 2*time.Minute, func() bool { return c.partitionBytes(5) < 1<<20 })

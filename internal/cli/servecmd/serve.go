@@ -112,7 +112,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes of memory for the keys of a compaction; the default is lower with little memory")
 	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes per second that the node sends, and receives, to move or rebuild replicas; unless set, it grows while producers' latency holds; 0: no limit")
 	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the controller moves at once, in the whole cluster; unless set, it grows to two per node")
-	f.IntVar(&n.shardsPerNode, "shards-per-node", 1, "raft groups that each node leads before new partitions share them; they split under load; 0: each partition has its own")
+	f.IntVar(&n.shardsPerNode, "shards-per-node", 1, "raft groups that each node leads before new partitions share them; with any number, they split under load; 0: each partition has its own")
 	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be down before the controller rebuilds its replicas elsewhere; 0: never")
 	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a stopping node waits for its leadership transfers; 0: do not wait")
 	f.DurationVar(&n.cfg.ShutdownDelay, "shutdown-delay", 0, "how long a stopping node keeps serving after its leadership transfers, so that clients learn the new leaders from it")

@@ -314,7 +314,8 @@ func (b *balancer) reach(g *raftGroup, weight int, bytes int64, from *node, rack
 			if from == g.nodes[0] && !to.wantsLeads() {
 				continue
 			}
-			if want(to, bytes, weight) && to.holds(weight, g.portion(bytes)) && !slices.Contains(g.nodes, to) && allowed(to) {
+			fits := want(to, bytes, weight) && to.holds(weight, g.portion(bytes)) && !slices.Contains(g.nodes, to)
+			if fits && allowed(to) {
 				best = rank
 				break
 			}

@@ -20,11 +20,20 @@ type spreader struct {
 	skewed   []*topicIndex
 	pairwise bool                // see route
 	layouts  map[*node][][]*node // see layoutsOf
+	tried    map[attempt]bool
+}
+
+// attempt is a route that was tried for a raft group. The partitions that would take it are those of all topics, so
+// the next topic need not try it again.
+type attempt struct {
+	group  *raftGroup
+	route  route
+	effort effort
 }
 
 // spreadTopics reports whether it has planned a change, or waits to plan one.
 func spreadTopics(w *world) bool {
-	s := &spreader{spreading: w.spreading()}
+	s := &spreader{spreading: w.spreading(), tried: map[attempt]bool{}}
 	s.skewed = s.uneven()
 	steps := []func(){s.spreadLeaders, s.spreadSolos, s.levelFollowers, s.spreadShards}
 	before := len(w.changes)
@@ -54,7 +63,7 @@ func (s *spreader) may(e effort) bool {
 func (s *spreader) eachRoute(sh *share, groups []*raftGroup, e effort, givers func(*raftGroup) []*node, try func(*raftGroup, route) bool) {
 	takers := slices.DeleteFunc(slices.Clone(s.order), func(n *node) bool { return !sh.takes(n) })
 	byCount := func(a, b *node) int {
-		return cmp.Or(sh.on[a]-sh.on[b], s.shared.on[a]-s.shared.on[b], a.leads-b.leads, byReplicas(a, b))
+		return cmp.Or(sh.on(a)-sh.on(b), s.shared.on(a)-s.shared.on(b), a.leads-b.leads, byReplicas(a, b))
 	}
 	offer := func(g *raftGroup) bool {
 		for _, from := range givers(g) {
@@ -62,6 +71,13 @@ func (s *spreader) eachRoute(sh *share, groups []*raftGroup, e effort, givers fu
 				r := route{from: from, to: to, pairwise: s.pairwise}
 				if sh.needed(r) == 0 {
 					break
+				}
+				a := attempt{group: g, route: r, effort: e}
+				if s.tried[a] {
+					continue
+				}
+				if g.weight() > 1 {
+					s.tried[a] = true
 				}
 				if try(g, r) {
 					return true
@@ -106,11 +122,16 @@ func (s *spreader) available(g *raftGroup, e effort) []*partition {
 func (s *spreader) relocate(g *raftGroup, some []*partition, nodes []*node, e effort, why string) bool {
 	copies := len(added(g.nodes, nodes))
 	whole := len(some) == len(g.partitions)
-	if whole == (e == bySplit) || copies > 0 && e == byReorder {
+	if whole == (e == bySplit) {
+		return false
+	}
+	if copies > 0 && e == byReorder {
 		return false
 	}
 	// What has to wait keeps its turn. The counts lack the moves of shards that were just split off, until those settle.
-	if whole && copies > s.budget || !whole && slices.ContainsFunc(s.shards, (*raftGroup).isStarting) {
+	moveWaits := whole && copies > s.budget
+	splitWaits := !whole && slices.ContainsFunc(s.shards, (*raftGroup).isStarting)
+	if moveWaits || splitWaits {
 		s.budget = 0
 		return false
 	}
@@ -156,7 +177,7 @@ func (s *spreader) spreadReplicas(t *topicIndex, groups []*raftGroup, e effort) 
 	}
 	replicas := s.of(t).replicas
 	followers := func(g *raftGroup) []*node {
-		return slices.SortedStableFunc(slices.Values(g.nodes[1:]), func(a, b *node) int { return replicas.on[b] - replicas.on[a] })
+		return slices.SortedStableFunc(slices.Values(g.nodes[1:]), func(a, b *node) int { return replicas.on(b) - replicas.on(a) })
 	}
 	s.eachRoute(replicas, s.changeable(groups), e, followers, func(g *raftGroup, r route) bool {
 		if !g.canReplace(r.from, r.to) {

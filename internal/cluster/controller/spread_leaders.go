@@ -25,7 +25,7 @@ func (s *spreader) spreadLeadersOf(t *topicIndex, leaders *share, groups []*raft
 		why += " of " + t.name
 	}
 	groups = s.changeable(groups)
-	slices.SortStableFunc(groups, func(a, b *raftGroup) int { return leaders.on[b.nodes[0]] - leaders.on[a.nodes[0]] })
+	slices.SortStableFunc(groups, func(a, b *raftGroup) int { return leaders.on(b.nodes[0]) - leaders.on(a.nodes[0]) })
 	leader := func(g *raftGroup) []*node { return g.nodes[:1] }
 	for _, e := range []effort{byReorder, byMove, bySplit} {
 		s.eachRoute(leaders, groups, e, leader, func(g *raftGroup, r route) bool {
@@ -134,7 +134,7 @@ func (s *spreader) ledBy(leader *node, g *raftGroup, some []*partition, t *topic
 		if t == nil {
 			return 0
 		}
-		return s.of(t).replicas.on[n]
+		return s.of(t).replicas.on(n)
 	}
 	var fullest *node
 	for _, n := range g.nodes {
@@ -189,7 +189,8 @@ func (s *spreader) layoutsOf(leader *node) [][]*node {
 		s.layouts = map[*node][][]*node{}
 		for _, g := range slices.SortedStableFunc(slices.Values(s.shards), func(a, b *raftGroup) int { return b.weight() - a.weight() }) {
 			ready := !slices.ContainsFunc(g.nodes, func(n *node) bool { return !n.wantsReplicas() })
-			if ready && !g.pinned && len(g.partitions) > 0 && s.joinable(g, g.partitions) {
+			mergeable := !g.pinned && len(g.partitions) > 0 && s.joinable(g, g.partitions)
+			if ready && mergeable {
 				s.layouts[g.nodes[0]] = append(s.layouts[g.nodes[0]], g.nodes)
 			}
 		}

@@ -2,47 +2,39 @@ package controller
 
 // share counts the preferred leaders, or the replicas, that some partitions have on each node.
 type share struct {
-	on          map[*node]int
-	takes       func(*node) bool // the nodes that should have equal counts
-	nodes       int              // how many those are
-	floor, ceil int              // their average, rounded
-	slack       int              // how far beyond floor and ceil a count is tolerated
+	counts      []int  // by node.index
+	takers      []bool // the nodes that should have equal counts, likewise
+	floor, ceil int    // their average, rounded
+	slack       int    // how far beyond floor and ceil a count is tolerated
 }
 
-func (w *world) newShare(takes func(*node) bool) *share {
-	s := &share{on: map[*node]int{}, takes: takes}
-	for _, n := range w.order {
-		if takes(n) {
-			s.nodes++
-		}
-	}
-	return s
-}
+func newShare(takers []bool) *share { return &share{counts: make([]int, len(takers)), takers: takers} }
+
+func (s *share) on(n *node) int { return s.counts[n.index] }
+
+func (s *share) takes(n *node) bool { return s.takers[n.index] }
 
 // average sets floor and ceil, once everything is counted.
 func (s *share) average() {
-	sum := 0
-	for n, count := range s.on {
-		if s.takes(n) {
+	sum, nodes := 0, 0
+	for i, count := range s.counts {
+		if s.takers[i] {
 			sum += count
+			nodes++
 		}
 	}
-	nodes := max(s.nodes, 1)
-	s.floor = sum / nodes
-	s.ceil = (sum + nodes - 1) / nodes
+	if nodes > 0 {
+		s.floor = sum / nodes
+		s.ceil = (sum + nodes - 1) / nodes
+	}
 }
 
 // deviation returns how far the worst node is beyond floor or ceil.
 func (s *share) deviation() (worst int) {
-	counted := 0
-	for n, count := range s.on {
-		if s.takes(n) {
-			counted++
+	for i, count := range s.counts {
+		if s.takers[i] {
 			worst = max(worst, count-s.ceil, s.floor-count)
 		}
-	}
-	if counted < s.nodes {
-		return max(worst, s.floor)
 	}
 	return worst
 }
@@ -53,7 +45,7 @@ const misplacedCost = 1 << 32
 
 // cost is the square of a node's distance from the tolerated counts.
 func (s *share) cost(n *node) int64 {
-	count := s.on[n]
+	count := s.on(n)
 	if !s.takes(n) {
 		return int64(count) * misplacedCost
 	}
@@ -74,7 +66,7 @@ func (s *share) shift(from, to []*node) (rise int64) {
 
 func (s *share) add(n *node, count int) (rise int64) {
 	before := s.cost(n)
-	s.on[n] += count
+	s.counts[n.index] += count
 	return s.cost(n) - before
 }
 
@@ -86,7 +78,7 @@ type route struct {
 
 // spare returns how many can take a route without either node passing the average. Moving them never raises the cost.
 func (s *share) spare(r route) int {
-	from, to := s.on[r.from], s.on[r.to]
+	from, to := s.on(r.from), s.on(r.to)
 	count := max(0, min(from-s.floor, s.ceil-to))
 	if r.pairwise {
 		return max(count, (from-to)/2)
@@ -96,9 +88,10 @@ func (s *share) spare(r route) int {
 
 // needed returns how many should take a route, or 0 if both nodes are tolerated. Moving any of them lowers the cost.
 func (s *share) needed(r route) int {
-	from, to := s.on[r.from], s.on[r.to]
+	from, to := s.on(r.from), s.on(r.to)
 	tolerated := from <= s.ceil+s.slack && to >= s.floor-s.slack
-	if tolerated || from-to <= 1+s.slack || !s.takes(r.from) || !s.takes(r.to) {
+	bothTake := s.takes(r.from) && s.takes(r.to)
+	if tolerated || from-to <= 1+s.slack || !bothTake {
 		return 0
 	}
 	return min(s.spare(r), max(from-s.ceil, s.floor-to))
@@ -106,5 +99,5 @@ func (s *share) needed(r route) int {
 
 // due returns how many of the needed ones neither node can exchange with a third node instead.
 func (s *share) due(r route) int {
-	return max(0, min(s.needed(r), s.on[r.from]-s.ceil, s.floor-s.on[r.to]))
+	return max(0, min(s.needed(r), s.on(r.from)-s.ceil, s.floor-s.on(r.to)))
 }

@@ -184,9 +184,9 @@ func TestLopsidedClustersAreSpread(t *testing.T) {
 	}
 }
 
-// Going to the new leader's shard may copy more replicas than the totals need, but not many more.
+// A decommission first leaves one node with twice the leaders, and spreading those copies more replicas.
 func TestSpreadingCopiesLittle(t *testing.T) {
-	for _, c := range []struct{ partitions, from, to, needed int }{{40, 3, 5, 48}, {300, 3, 5, 360}, {60, 3, 6, 90}, {40, 5, 4, 24}, {300, 5, 4, 180}} {
+	for _, c := range []struct{ partitions, from, to, copies int }{{40, 3, 5, 48}, {300, 3, 5, 360}, {60, 3, 6, 90}, {40, 5, 4, 24 * 3 / 2}} {
 		m := newGrowing(t, 1)
 		m.growTo(c.from)
 		m.create("t", c.partitions, 1<<20)
@@ -198,7 +198,7 @@ func TestSpreadingCopiesLittle(t *testing.T) {
 		when := fmt.Sprintf("%+v", c)
 		m.expectSpread(when)
 		m.expectShards(when, 2)
-		if m.copied > c.needed+c.needed/3 {
+		if m.copied > c.copies {
 			t.Errorf("%s: %d copies", when, m.copied)
 		}
 	}

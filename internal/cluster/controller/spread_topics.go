@@ -31,6 +31,8 @@ type spreading struct {
 	topics    map[*topicIndex]topicShares
 	shared    *share // the leaders of all partitions in shards
 	nodeBytes int64  // on average
+
+	wantLeads, wantReplicas []bool // by node.index
 }
 
 // spreading begins to count, if this plan has not yet. From then on, replace keeps the counts up to date.
@@ -38,38 +40,49 @@ func (w *world) spreading() *spreading {
 	if w.spread != nil {
 		return w.spread
 	}
-	s := &spreading{world: w, topics: map[*topicIndex]topicShares{}, shared: w.newShare((*node).wantsLeads)}
-	for _, g := range w.shards {
-		s.shared.on[g.nodes[0]] += len(g.partitions)
-	}
-	s.shared.average()
-	s.shared.slack = s.shared.floor * splitSlack / 100
-
+	s := &spreading{world: w, topics: map[*topicIndex]topicShares{}}
 	var members strings.Builder
-	for _, n := range w.order {
+	for i, n := range w.order {
+		n.index = i
 		s.nodeBytes += n.bytes / int64(len(w.order))
+		s.wantLeads = append(s.wantLeads, n.wantsLeads())
+		s.wantReplicas = append(s.wantReplicas, n.wantsReplicas())
 		fmt.Fprintln(&members, n.id, n.wantsLeads(), n.wantsReplicas())
 	}
 	if members.String() != w.index.members {
 		w.index.members = members.String()
 		w.index.membership++
 	}
+
+	s.shared = newShare(s.wantLeads)
+	for _, g := range w.shards {
+		s.shared.counts[g.nodes[0].index] += len(g.partitions)
+	}
+	s.shared.average()
+	s.shared.slack = s.shared.floor * splitSlack / 100
 	w.spread = s
 	return s
 }
 
 // of returns a topic's counts.
 func (s *spreading) of(t *topicIndex) topicShares {
-	if shares, counted := s.topics[t]; counted {
-		return shares
+	shares, counted := s.topics[t]
+	if !counted {
+		shares = s.countTopic(t)
+		s.topics[t] = shares
 	}
-	leaders := s.newShare((*node).wantsLeads)
-	replicas := s.newShare((*node).wantsReplicas)
+	return shares
+}
+
+// countTopic counts a topic as the view has it, and notes the result in the index.
+func (s *spreading) countTopic(t *topicIndex) topicShares {
+	leaders := newShare(s.wantLeads)
+	replicas := newShare(s.wantReplicas)
 	for _, p := range t.partitions {
 		if p.group != nil && len(p.group.nodes) > 0 {
-			leaders.on[p.group.nodes[0]]++
+			leaders.counts[p.group.nodes[0].index]++
 			for _, n := range p.group.nodes {
-				replicas.on[n]++
+				replicas.counts[n.index]++
 			}
 		}
 	}
@@ -80,8 +93,7 @@ func (s *spreading) of(t *topicIndex) topicShares {
 	t.replicasOff = replicas.deviation()
 	t.replicasCeil = replicas.ceil
 	replicas.slack = s.replicaSlack(t)
-	s.topics[t] = topicShares{leaders: leaders, replicas: replicas}
-	return s.topics[t]
+	return topicShares{leaders: leaders, replicas: replicas}
 }
 
 // replicaSlack is how many replicas of a topic a node may have too many or too few. Exact counts need more shards,
@@ -101,7 +113,7 @@ func (s *spreading) uneven() (topics []*topicIndex) {
 			continue
 		}
 		if t.countedFor != s.index.membership {
-			s.of(t)
+			s.countTopic(t)
 		}
 		if t.leadersOff > 0 || t.replicasOff > s.replicaSlack(t) {
 			topics = append(topics, t)

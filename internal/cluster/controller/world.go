@@ -32,7 +32,7 @@ type node struct {
 	relief      relief
 	leaving     string
 	away        bool  // what leaves, leaves because the node is away
-	index       int   // in world.order, for neighbours
+	index       int   // in world.order, for neighbours and shares
 	needed      bool  // see markNeeded
 	beside      int32 // partitions that it shares with those chosen so far, while one is placed
 	follows     int   // open shards that it follows, while a shard is placed
