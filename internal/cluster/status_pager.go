@@ -107,7 +107,8 @@ func splitList[V any](list []V, pageOf func(V) int) map[int][]V {
 // encode returns a page, or nil if it is empty.
 func (p *pager) encode(node, i int32) ([]byte, error) {
 	s := p.pages[i]
-	if s.Node = node; i > 0 && len(s.Leads)+len(s.Lagging)+len(s.Bytes)+len(s.Growth)+len(s.Moving)+len(s.Freed)+len(s.RolledBack) == 0 {
+	s.Node = node
+	if i > 0 && len(s.Leads)+len(s.Lagging)+len(s.Bytes)+len(s.Growth)+len(s.Moving)+len(s.Freed)+len(s.RolledBack) == 0 {
 		return nil, nil
 	}
 	return Encode(s)

@@ -44,6 +44,8 @@ func TestPagerModel(t *testing.T) {
 				delete(s.Moving, topic)
 			}
 			s.Freed, s.Assignments = []uint64{1 + rnd.Uint64N(300)}[:rnd.IntN(2)], int64(step+1)
+			s.Paused = s.Freed
+			s.Growth = map[string]map[int32]int64{topic: {0: int64(step + 1)}}
 			p.update(s, assignments)
 
 			d := revise(Keys{}, view, func(rel string, _ item, err error) { t.Fatal(rel, err) })

@@ -67,6 +67,8 @@ type Node struct {
 	Room int64 `json:"room,omitempty"`
 	// Capacity is that room plus the bytes of its replicas; 0: it is not known.
 	Capacity int64 `json:"capacity,omitempty"`
+	// Staged is how many bytes its unfinished snapshot transfers have received, rounded likewise.
+	Staged int64 `json:"staged,omitempty"`
 	// MaxReplicas is how many replicas it may be given; 0: any number.
 	MaxReplicas int `json:"max_replicas,omitempty"`
 	// OpenListeners are those of a secured node that serve Kafka clients without TLS.

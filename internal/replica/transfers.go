@@ -16,6 +16,14 @@ func (r *Manager) Stored() (bytes int64) {
 	return bytes
 }
 
+// Staged returns the bytes that unfinished snapshot transfers have received.
+func (r *Manager) Staged() (bytes int64) {
+	for _, o := range r.Replicas() {
+		bytes += o.Transfer().Staged
+	}
+	return bytes
+}
+
 // paused returns cluster.NodeStatus.Paused.
 func (r *Manager) paused() (replicas []uint64) {
 	for _, o := range r.Replicas() {

@@ -113,6 +113,7 @@ func (n *Node) self() cluster.Node {
 		Room: n.monitor.Room(), Capacity: n.disks.Data.Capacity(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0), Security: n.registeredSecurity(),
 		Flags: n.cfg.clusterFlags(), OpenListeners: n.openListeners(),
 	}
+	me.Staged = cluster.Round(n.replicas.Staged())
 	me.StoreID, me.StoreError = n.tierStore.Registration()
 	if len(listeners) > 1 {
 		me.Listeners = listeners

@@ -21,10 +21,12 @@
 //     over racks, then over nodes by count and by bytes, and evens out the preferred leaders. Nodes that
 //     the topic's creator has chosen are used once all of them are registered.
 //   - retireShards writes a tombstone for each empty shard.
+//   - followPauses takes back or redirects the moves that their nodes have paused for lack of room.
 //   - evacuate moves replicas off nodes that are decommissioned, or down for longer than RebuildDelay.
 //   - splitLarge splits shards that exceed their limits. Operations and the balancer also split.
 //   - enlarge, followSize and raiseProvisional adjust replication factors. raiseRecovered adds what a recovery could not.
 //   - followShards updates the copy of a shard's placement in its partitions' assignments.
+//   - reportShortage says how much space is missing for the replicas that are due.
 //   - balance evens out racks, topics, partitions and bytes, and balanceLeaders the preferred leaders.
 //
 // Whatever cannot be done is reported as a Blocked change, once per reason.
@@ -83,8 +85,8 @@
 // Options.Moves limits the new replicas that are catching up in the whole cluster. Operators' moves
 // come first, then repairs, evacuations and the balancer. A move of more replicas than that waits
 // until nothing else moves. While a move waits, only repairs may take the slots that become free.
-// Only an operator can send a replica to a disk without room for it (node.holds), and every move
-// passes the majority check in world.unsafe.
+// A paused move takes no slot. Every move passes the rule for room in room.go, and the majority
+// check in world.unsafe.
 //
 // # Run
 //

@@ -25,14 +25,15 @@ func (w *world) destination(g *raftGroup, taken []*node, here []int) *node {
 			return n
 		}
 	}
-	if g.settled() && len(g.partitions) > 1 {
-		w.noteMisfit(g, others)
-	}
+	w.noteMisfit(g, others)
 	return nil
 }
 
 // noteMisfit finds the largest piece of a shard that one of some nodes accepts, if that is worth a split.
 func (w *world) noteMisfit(g *raftGroup, nodes []*node) {
+	if !g.settled() || len(g.partitions) < 2 {
+		return
+	}
 	partitions := bySize(g)
 	most := 0
 	for _, n := range nodes {

@@ -182,19 +182,24 @@ func (o *operator) decommissionRefusal(n *node) string {
 	return ""
 }
 
-// burden returns the partitions and bytes that still have to leave a node, including those whose
-// replacements are catching up.
-func (o *operator) burden(n *node) (replicas int, bytes int64) {
+// burdens reports whether a raft group has yet to leave a node, or its replacement is catching up.
+func (o *operator) burdens(g *raftGroup, n *node) bool {
+	return !o.defunct(g) && (slices.Contains(g.nodes, n) || !g.settled() && hasNode(g.Former, n.id))
+}
+
+// burden returns the partitions and bytes that still have to leave a node, and how many of those bytes are copied.
+func (o *operator) burden(n *node) (replicas int, bytes, copied int64) {
 	for _, g := range o.groups {
-		if o.defunct(g) {
+		if !o.burdens(g, n) {
 			continue
 		}
-		if slices.Contains(g.nodes, n) || !g.settled() && hasNode(g.Former, n.id) {
-			replicas += g.weight()
-			bytes += g.bytes
+		replicas += g.weight()
+		bytes += g.bytes
+		if !slices.Contains(g.nodes, n) {
+			copied += g.copied()
 		}
 	}
-	return replicas + o.withoutShardKey(n), bytes
+	return replicas + o.withoutShardKey(n), bytes, copied
 }
 
 // withoutShardKey counts a node's partitions whose shard has no key. Only their assignments name the node.
@@ -207,15 +212,18 @@ func (o *operator) withoutShardKey(n *node) (count int) {
 	return count
 }
 
-func (o *operator) decommissionTotal(n *node) (int, int64) { return o.burden(n) }
+func (o *operator) decommissionTotal(n *node) (int, int64) {
+	replicas, bytes, _ := o.burden(n)
+	return replicas, bytes
+}
 
 func (o *operator) decommissionProgress(id string, op *cluster.Op, n *node) {
-	left, bytes := o.burden(n)
+	left, bytes, copied := o.burden(n)
 	p := op.Progress
 	p.Total = max(p.Total, left)
 	p.BytesTotal = max(p.BytesTotal, bytes)
 	p.Done = p.Total - left
-	p.BytesDone = max(p.BytesDone, p.BytesTotal-bytes)
+	p.BytesDone = max(p.BytesDone, p.BytesTotal-bytes+copied)
 	if op.Reason = ""; o.withoutShardKey(n) > 0 {
 		op.Reason = "waits: the key of one of its shards is missing or invalid; see raftsman cluster health"
 	}

@@ -119,7 +119,7 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 	o.budget -= fresh
 	o.begin(op, fresh, int64(fresh)*g.bytes)
 	if fresh > 0 {
-		op.Progress.EstimateSeconds = o.forecast(fresh, op.Progress.BytesTotal, nil)
+		op.Progress.EstimateSeconds = seconds(o.moveTime(op.Progress.BytesTotal))
 	}
 	o.assign(op, g, want)
 }
@@ -344,7 +344,7 @@ func (o *operator) followMove(op *cluster.Op, g *raftGroup) {
 		progress.BytesDone = progress.BytesTotal / int64(progress.Total) * int64(progress.Done)
 	}
 	if progress.EstimateSeconds = 0; progress.Done < progress.Total {
-		progress.EstimateSeconds = o.forecast(progress.Total-progress.Done, progress.BytesTotal-progress.BytesDone, nil)
+		progress.EstimateSeconds = seconds(o.moveTime(max(progress.BytesTotal-progress.BytesDone-g.copied(), 0)))
 	}
 	if op.Reason == pausedMove {
 		op.Reason = ""

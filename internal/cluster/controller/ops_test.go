@@ -34,36 +34,40 @@ func TestProgressIsWrittenSparingly(t *testing.T) {
 	f(10*time.Second, at(0, 1, 5), at(0, 1, 4), true)
 }
 
-// Node 1 has been decommissioned for 100 s. Nodes take 100 bytes a second, and eight replicas move at once.
+// Node 1 has been decommissioned for 100 s. Nodes take 1 MiB a second, and eight replicas move at once.
 func TestEstimateSources(t *testing.T) {
 	f := func(script string, p cluster.Progress, want int64) {
 		t.Helper()
-		s := newScene(t, `nodes aaaa; solo t 1; decommission 1 progress={"estimate_seconds":150};`+script+"; wait 100")
+		s := newScene(t, `nodes aaaa; facts rate=1M; decommission 1 progress={"estimate_seconds":150}; decommissioned 1;`+script+"; wait 100")
 		o := operator{world: newWorld(&s.View, s.facts)}
 		if o.estimate("a", &cluster.Op{Started: &now, Progress: &p}, o.nodes[1]); p.EstimateSeconds != want {
 			t.Errorf("%d s, want %d s", p.EstimateSeconds, want)
 		}
 	}
-	// At first, the slower of the senders and the receivers decide.
-	unmoved := cluster.Progress{Total: 8, BytesTotal: 60000}
-	f("", unmoved, 600)
-	f("solo t 2; solo t 3", unmoved, 300)
-	f("solo t 2; solo t 3; drained 23", unmoved, 600)
-	f("facts rate=0", unmoved, 1)
-	f("facts adaptiverate", unmoved, 600)
-	f("", cluster.Progress{Total: 80}, 8)
+	// At first, the busiest sender or receiver decides.
+	const shard = "shard t 231 n=60 bytes=10M;"
+	unmoved := cluster.Progress{Total: 60, BytesTotal: 600 << 20}
+	f(shard, unmoved, 601)
+	f(shard+"shard t 341 n=60 bytes=10M", unmoved, 601)
+	f(shard+"shard t 241 n=60 bytes=10M", unmoved, 1201)
+	f(shard+"shard t 321 n=60 bytes=10M", unmoved, 1201)
+	f(shard+"facts rate=0", unmoved, 4)
+	f(shard+"facts adaptiverate", unmoved, 661)
 	f("", cluster.Progress{}, 0)
+	// Rounds of moves count raft groups, and splits add theirs.
+	f("solo t 231 n=80", cluster.Progress{Total: 80}, 8)
+	f("shard t 231 n=80", cluster.Progress{Total: 80}, 1)
+	f(shard+"solo u 231 n=80", unmoved, 609)
+	f(shard+"node 5; disk 45 500M 500M", unmoved, 607)
 	// While nothing arrives, the last estimate counts down.
-	f("written a", unmoved, 50)
-	f("written a; wait 50", unmoved, 600)
-	f("written a", cluster.Progress{Total: 8, BytesDone: 10000, BytesTotal: 60000}, 500)
-	// After a tenth, the speed so far decides. An adaptive rate can only beat the forecast.
-	f("written a", cluster.Progress{Done: 1, Total: 10}, 900)
-	f("wait -100", cluster.Progress{Done: 1, Total: 10}, 2)
-	f("", cluster.Progress{Done: 1, Total: 2, BytesTotal: 100}, 150)
-	f("", cluster.Progress{Done: 2, Total: 2, BytesTotal: 100}, 0)
-	early := cluster.Progress{Done: 1, Total: 11, BytesDone: 1e5, BytesTotal: 11e5}
-	f("", early, 10000)
-	f("facts adaptiverate", early, 1000)
-	f("facts adaptiverate; wait -100", early, 10000)
+	f(shard+"written a", unmoved, 50)
+	f(shard+"written a; wait 50", unmoved, 601)
+	// After a tenth, the speed so far decides, but that of empty replicas says nothing about the bytes.
+	f("solo t 231 n=9", cluster.Progress{Done: 1, Total: 10}, 900)
+	f(shard, cluster.Progress{Done: 60, Total: 120, BytesTotal: 600 << 20}, 601)
+	f(shard, cluster.Progress{Done: 60, Total: 120, BytesDone: 200 << 20, BytesTotal: 800 << 20}, 300)
+	// Until then, only an adaptive rate can beat the forecast.
+	early := cluster.Progress{Done: 1, Total: 61, BytesDone: 50 << 20, BytesTotal: 650 << 20}
+	f(shard+"wait -90", early, 601)
+	f(shard+"wait -90; facts adaptiverate", early, 120)
 }

@@ -15,7 +15,8 @@ func followPauses(w *world) {
 	requested := w.inUse()
 	for _, g := range w.groups {
 		index := g.firstPaused()
-		if index < 0 || g.touched || g.leader == nil || !g.seen || w.fit(g, g.Replicas[index]) {
+		changeable := !g.touched && g.leader != nil && g.seen
+		if index < 0 || !changeable || w.fit(g, g.Replicas[index]) {
 			continue
 		}
 		needsRepair := slices.ContainsFunc(g.nodes, func(n *node) bool { return w.mustLeave(n) != "" })

@@ -178,7 +178,8 @@ func reincarnate(w *world) {
 		}
 		// Growth is no obstacle here: the node only gets back what it had.
 		if !late && !n.disk.fitsToday(g.footprint()) {
-			w.rehome(g, wiped, why+", has no room any more")
+			w.noteMisfit(g, []*node{n})
+			w.rehome(g, wiped, why+", the node has no room any more")
 			continue
 		}
 		replicas := slices.Clone(g.Replicas)

@@ -2,9 +2,11 @@ package controller
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
 const (
@@ -12,12 +14,24 @@ const (
 	// nodes have heard of it, each step was committed, and the winner has heard
 	// that it is done.
 	moveCost = 800 * time.Millisecond
+	// splitCost is how long it takes until a shard's new part has a leader, and its partitions are assigned to it.
+	splitCost = 2 * time.Second
+	// fileCost is how many bytes of an adaptive rate a partition's first file takes.
+	fileCost = 1 << 20
 	// unlimitedRate stands for a rate that is not limited, in bytes a second.
 	unlimitedRate = 200 << 20
 	// measured is how much of an operation has to be done before its own speed
 	// says how long the rest takes.
 	measured = 0.1
 )
+
+// backlog is what has yet to leave a node. Tiny raft groups take rounds of moves and large ones take bandwidth, so the
+// speed of one kind says nothing about the other.
+type backlog struct {
+	tiny, large int           // raft groups
+	busiest     int64         // bytes that one node has to send or receive, with the cost of files
+	splits      time.Duration // for the shards that must be split, which move one piece at a time
+}
 
 // estimate says how long it takes until a node is empty. While nothing arrives
 // it counts down what it said last: many replicas may arrive at once.
@@ -31,64 +45,131 @@ func (o *operator) estimate(id string, op *cluster.Op, n *node) {
 			}
 		}
 	}
-	if elapsed := o.facts.clusterNow().Sub(*cmp.Or(op.Started, op.Created)); float64(p.Done) >= measured*float64(p.Total) && p.Done > 0 && elapsed > 0 {
-		p.EstimateSeconds = seconds(time.Duration(float64(elapsed) * ahead(p)))
-	} else {
-		p.EstimateSeconds = o.forecast(p.Total-p.Done, p.BytesTotal-p.BytesDone, n)
-		if o.facts.AdaptiveRate && p.Done > 0 && elapsed > 0 { // the forecast assumes the lowest rate
-			p.EstimateSeconds = min(p.EstimateSeconds, seconds(time.Duration(float64(elapsed)*ahead(p))))
-		}
-	}
+	b := o.backlogOf(n)
+	elapsed := o.facts.clusterNow().Sub(*cmp.Or(op.Started, op.Created))
+	large := max(o.roundsTime(b.large, p, elapsed), o.copyTime(b, p, elapsed))
+	p.EstimateSeconds = seconds(o.roundsTime(b.tiny, p, elapsed) + large + b.splits)
 }
 
-// seconds rounds up: 0 means that nothing is known.
-func seconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
-
-// ahead is how much is left, in multiples of what is done: by replicas, and half by
-// how much larger those are that are left than all together, since small ones take
-// time too. Sizes are known late, and grow: only those of now are compared.
-func ahead(p *cluster.Progress) float64 {
-	left := p.Total - p.Done
-	if left == 0 {
+// roundsTime returns how long some raft groups take to pass through the budget of moves.
+func (o *operator) roundsTime(groups int, p *cluster.Progress, elapsed time.Duration) time.Duration {
+	if groups == 0 {
 		return 0
 	}
-	weight := 1.0
-	if p.BytesTotal > 0 {
-		average := float64(p.BytesTotal) / float64(p.Total)
-		weight = (1 + float64(p.BytesTotal-p.BytesDone)/float64(left)/average) / 2
+	if p.Done > 0 && float64(p.Done) >= measured*float64(p.Total) && elapsed > 0 {
+		return max(scale(elapsed, int64(groups), int64(p.Done)), moveCost)
 	}
-	return weight * float64(left) / float64(p.Done)
+	moves := max(o.facts.Moves, 1)
+	rounds := (groups + moves - 1) / moves
+	return time.Duration(rounds) * moveCost
 }
 
-// forecast is how many seconds replicas and bytes take to leave a node. Each
-// replica takes its steps and its bytes at the rate of the node that receives
-// it, and Moves of them pass at once; but all together not faster than the nodes
-// that receive, or those that lead and send, may.
-func (o *operator) forecast(replicas int, bytes int64, from *node) int64 {
-	receivers, senders := 0, 0
-	for _, n := range o.order {
-		if n == from || !n.up {
+// copyTime returns how long the bytes take. An adaptive rate is the lowest one.
+func (o *operator) copyTime(b backlog, p *cluster.Progress, elapsed time.Duration) time.Duration {
+	if b.busiest == 0 {
+		return 0
+	}
+	forecast := o.moveTime(b.busiest)
+	if p.BytesDone == 0 || elapsed <= 0 {
+		return forecast
+	}
+	observed := scale(elapsed, p.BytesTotal-p.BytesDone, p.BytesDone)
+	if float64(p.BytesDone) >= measured*float64(p.BytesTotal) {
+		return observed
+	}
+	if o.facts.AdaptiveRate {
+		return min(observed, forecast)
+	}
+	return forecast
+}
+
+// backlogOf adds up the raft groups that have to leave a node. One that has no destination yet counts in equal
+// parts for all that it may get.
+func (o *operator) backlogOf(from *node) (b backlog) {
+	sends, receives := map[*node]int64{}, map[*node]int64{}
+	for _, g := range o.groups {
+		if !o.burdens(g, from) {
 			continue
 		}
-		if n.takes() {
-			receivers++
+		cost := o.copyCost(g) - g.copied()
+		targets := o.targetsOf(g, from)
+		if pieces := o.piecesOf(g, targets); slices.Contains(g.nodes, from) && (pieces > 1 || g.inSplit) {
+			b.splits += time.Duration(pieces)*(splitCost+moveCost) + o.moveTime(cost)
+			continue
 		}
-		if n.leading > 0 {
-			senders++
+		if cost <= diskspace.TinyReplica {
+			b.tiny++
+			continue
+		}
+		b.large++
+		b.busiest = max(b.busiest, cost)
+		if g.leader != from { // otherwise it is not known yet who will send
+			sends[g.leader] += cost
+			b.busiest = max(b.busiest, sends[g.leader])
+		}
+		for _, to := range targets {
+			receives[to] += cost / int64(len(targets))
+			b.busiest = max(b.busiest, receives[to])
 		}
 	}
+	return b
+}
+
+// copied estimates how many bytes of a moving raft group have arrived. A node reports only the sum of its transfers.
+func (g *raftGroup) copied() int64 {
+	for i, n := range g.nodes {
+		if g.isNew(g.Replicas[i]) && n.disk.arriving > 0 {
+			return int64(float64(g.bytes) * min(float64(n.disk.staged)/float64(n.disk.arriving), 1))
+		}
+	}
+	return 0
+}
+
+func (o *operator) copyCost(g *raftGroup) int64 {
+	cost := g.bytes
+	for _, p := range g.partitions {
+		if o.facts.AdaptiveRate && p.bytes > 0 && g.bytes > diskspace.TinyReplica {
+			cost += fileCost
+		}
+	}
+	return cost
+}
+
+// targetsOf returns the nodes that get, or may get, the replica that leaves a node.
+func (o *operator) targetsOf(g *raftGroup, from *node) (targets []*node) {
+	if slices.Contains(g.nodes, from) {
+		return o.candidatesFor(g)
+	}
+	for i, n := range g.nodes {
+		if g.isNew(g.Replicas[i]) {
+			targets = append(targets, n)
+		}
+	}
+	return targets
+}
+
+// piecesOf returns into how many pieces a raft group is split to fit on some nodes, at most.
+func (o *operator) piecesOf(g *raftGroup, targets []*node) int {
+	if slices.ContainsFunc(targets, func(n *node) bool { return o.accepts(n, g.weight(), g.footprint()) }) {
+		return 1
+	}
+	return max(min(len(targets), g.weight()), 1)
+}
+
+// moveTime returns how long one node takes to send or receive so many bytes of new replicas.
+func (o *operator) moveTime(bytes int64) time.Duration {
 	rate := o.facts.Rate
 	if rate <= 0 {
 		rate = unlimitedRate
 	}
-	lanes := max(min(receivers, max(senders, 1)), 1)
-	moves := max(o.facts.Moves, 1)
-	rounds := (replicas + moves - 1) / moves
-	each := moveCost + transfer(bytes/int64(max(replicas, 1)), rate)
-	return seconds(max(time.Duration(rounds)*each, transfer(bytes, rate*int64(lanes))))
+	return moveCost + scale(time.Second, bytes, rate)
 }
 
-// transfer is how long bytes take at a rate a second.
-func transfer(bytes, rate int64) time.Duration {
-	return time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+// scale returns d × times ÷ over.
+func scale(d time.Duration, times, over int64) time.Duration {
+	const longest = 1 << 60
+	return time.Duration(min(float64(d)*float64(times)/float64(over), longest))
 }
+
+// seconds rounds up: 0 means that nothing is known.
+func seconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }

@@ -27,6 +27,9 @@ func (f footprint) plus(other footprint) footprint {
 type disk struct {
 	capacity int64     // see diskspace.Ledger.Capacity; 0: unknown, so everything fits
 	used     footprint // also by replicas that are on their way in or out
+	arriving int64     // bytes of the replicas that are on their way in
+	staged   int64     // the part of them that it has received
+	demand   growths   // of all its replicas
 }
 
 // spare returns how many planned bytes may be added.
@@ -146,21 +149,15 @@ func (g *raftGroup) portion(bytes int64) footprint {
 
 // measureDisks sets the nodes' disks and the raft groups' outlooks.
 func (w *world) measureDisks() {
-	demands := make([]growths, len(w.order))
-	arriving := make([]int64, len(w.order))
-	position := make(map[*node]int, len(w.order))
-	for i, n := range w.order {
-		position[n] = i
-	}
 	for _, g := range w.groups {
 		for i, n := range g.nodes {
 			if !n.has(g.Replicas[i]) {
 				continue
 			}
 			n.disk.used.bytes += g.bytes
-			demands[position[n]].add(g.growths)
+			n.disk.demand.add(g.growths)
 			if g.isNew(g.Replicas[i]) {
-				arriving[position[n]] += g.bytes
+				n.disk.arriving += g.bytes
 			}
 		}
 		for _, r := range g.Former {
@@ -169,9 +166,9 @@ func (w *world) measureDisks() {
 			}
 		}
 	}
-	for i, n := range w.order {
-		n.disk.takeReport(w.view.Nodes[n.id], arriving[i])
-		n.bears = n.disk.bears(demands[i])
+	for _, n := range w.order {
+		n.disk.takeReport(w.view.Nodes[n.id])
+		n.bears = n.disk.bears()
 	}
 	for _, g := range w.groups {
 		g.outlook = g.borneByMajority()
@@ -185,11 +182,12 @@ func (w *world) measureDisks() {
 
 // takeReport completes a disk whose used bytes are those of the placements. A move changes a node's room at once,
 // but not its capacity, so an old report cannot offer the same room twice.
-func (d *disk) takeReport(reg cluster.Node, arriving int64) {
+func (d *disk) takeReport(reg cluster.Node) {
+	d.staged = max(reg.Staged, 0)
 	switch {
 	case reg.Room <= 0:
 	case reg.Capacity <= 0: // an older node
-		d.capacity = reg.Room + d.used.bytes - arriving
+		d.capacity = reg.Room + d.used.bytes - d.arriving
 	default:
 		d.capacity = reg.Capacity
 		d.used.bytes = max(d.used.bytes, reg.Capacity-reg.Room)
@@ -197,9 +195,9 @@ func (d *disk) takeReport(reg cluster.Node, arriving int64) {
 }
 
 // bears returns the furthest outlook that the disk roughly holds. Forecasts are a little high, so it is lenient.
-func (d disk) bears(demand growths) outlook {
+func (d disk) bears() outlook {
 	o := allLimits
-	for o > noLimits && d.capacity > 0 && d.used.bytes+demand[o] > d.capacity+d.capacity/4 {
+	for o > noLimits && d.capacity > 0 && d.used.bytes+d.demand[o] > d.capacity+d.capacity/4 {
 		o--
 	}
 	return o

@@ -70,10 +70,10 @@ func (s *scene) do(command string, args []string) {
 			n.MaxReplicas = int(s.number(args[1]))
 			s.Nodes[id] = n
 		}
-	case "disk": // disk NODES CAPACITY ROOM
+	case "disk": // disk NODES CAPACITY ROOM FIELD...
 		for _, id := range nodesIn(args[0]) {
 			n := s.Nodes[id]
-			s.decode(&n, []string{"capacity=" + args[1], "room=" + args[2]})
+			s.decode(&n, append([]string{"capacity=" + args[1], "room=" + args[2]}, args[3:]...))
 			s.Nodes[id] = n
 		}
 	case "solo", "shard": // solo TOPIC NODES OPTION...: further partitions of the topic

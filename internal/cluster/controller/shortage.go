@@ -38,7 +38,9 @@ func (w *world) findShortages() map[*node]shortage {
 	leaving := map[*node]bool{}
 	for i, n := range w.order {
 		disks[i] = n.disk
-		leaving[n] = w.mustLeave(n) != ""
+		if w.mustLeave(n) != "" {
+			leaving[n] = true
+		}
 	}
 	found := map[*node]shortage{}
 	note := func(from *node, s shortage) {
@@ -81,7 +83,8 @@ func (w *world) giverOf(g *raftGroup, other *node) *node {
 // candidatesFor returns the nodes that could take another replica of a raft group if their disks had room.
 func (w *world) candidatesFor(g *raftGroup) (all []*node) {
 	for _, n := range w.order {
-		available := n.takes() || n.up && n.wish == "" && n.state == cluster.StateFull
+		onlyFull := n.up && n.wish == "" && n.state == cluster.StateFull
+		available := n.takes() || onlyFull
 		if available && n.vacancies() > 0 && !slices.Contains(g.nodes, n) {
 			all = append(all, n)
 		}
@@ -93,11 +96,17 @@ func (w *world) candidatesFor(g *raftGroup) (all []*node) {
 // not fit.
 func (w *world) tryRehome(g *raftGroup) (left shortage) {
 	candidates := w.candidatesFor(g)
-	if len(candidates) == 0 || w.tryPlace(candidates, g.footprint()) {
+	if len(candidates) == 0 {
+		return left
+	}
+	placedWhole := w.tryPlace(candidates, g.footprint())
+	if placedWhole {
 		return left
 	}
 	for _, p := range bySize(g) {
-		if f := g.footprintOf(p); !w.tryPlace(candidates, f) {
+		f := g.footprintOf(p)
+		placed := w.tryPlace(candidates, f)
+		if !placed {
 			left.add(shortage{partitions: 1, footprint: f})
 		}
 	}

@@ -75,6 +75,8 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 		wait, what = sizePause, both
 	case matters(self.Room-p.self.Room, p.self.Room, least), matters(self.Capacity-p.self.Capacity, p.self.Room, least):
 		wait, what = sizePause, registration
+	case self.Staged != p.self.Staged:
+		wait, what = sizePause, registration
 	case !same(s.Bytes, old.Bytes):
 		last, wait, what = p.told, p.rest(p.told), both
 	case self.Load != p.self.Load, self.Room != p.self.Room:
