@@ -104,8 +104,8 @@ func TestMovePausesWithoutEtcd(t *testing.T) {
 	u := startRoomy(t, 4, func(cfg *node.Config) { cfg.RebalanceRate = 1 << 20 })
 	m := u.metadata(t)
 	u.create("events", 1)
-	for range 20 {
-		u.write("events", records/20)
+	for range 60 {
+		u.write("events", records/60)
 	}
 	nodes := cluster.NodesOf(u.assignment("events", 0).Replicas)
 	to := 1 + 2 + 3 + 4 - nodes[0] - nodes[1] - nodes[2]
