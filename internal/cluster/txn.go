@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -31,8 +32,15 @@ func (r result) first(i int) *mvccpb.KeyValue {
 	return nil
 }
 
+// slowWrite is the least wait that says something about etcd. The node's own shortest deadlines are no shorter.
+const slowWrite = 1500 * time.Millisecond
+
 // noteWrite reports a failure that may be this node's alone: neither an outage of etcd nor the request explains it.
-func (s *Store) noteWrite(err error) {
+// A caller that gave up early is evidence of nothing.
+func (s *Store) noteWrite(caller context.Context, waited time.Duration, err error) {
+	if err != nil && caller.Err() != nil && waited < slowWrite {
+		return
+	}
 	own := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpctypes.ErrPermissionDenied) || status.Code(err) == codes.Unavailable
 	if err == nil || own && s.Connected() {
 		jobs.EtcdWrites.Report(s.opts.Board, nil, jobs.Failure{Err: err, While: s.Connected})
@@ -48,18 +56,20 @@ func (s *Store) txn(ctx context.Context, cmps []clientv3.Cmp, then, els []client
 	if err != nil {
 		return result{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.opts.RequestTimeout)
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, s.opts.RequestTimeout)
 	defer cancel()
 	allowed := []clientv3.Cmp{
 		clientv3.Compare(clientv3.ModRevision(s.keys.Meta()), "=", guard.ModRevision),
 		clientv3.Compare(clientv3.CreateRevision(s.keys.Frozen()), "=", 0),
 	}
-	resp, err := s.opts.Client.Txn(ctx).
+	resp, err := s.opts.Client.Txn(limited).
 		If(append(allowed, cmps...)...).
 		Then(then...).
 		Else(append([]clientv3.Op{clientv3.OpGet(s.keys.Meta()), clientv3.OpGet(s.keys.Frozen())}, els...)...).
 		Commit()
-	if s.noteWrite(err); err != nil {
+	s.noteWrite(ctx, time.Since(began), err)
+	if err != nil {
 		return result{}, unavailable(s.refused(err, append(slices.Clone(then), els...)...))
 	}
 	seen := sighting{etcdID: resp.Header.ClusterId, revision: resp.Header.Revision, meta: guard}

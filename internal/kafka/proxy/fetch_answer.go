@@ -64,7 +64,7 @@ func (op *fetchOp) take(st *standing) {
 		switch {
 		case failed != nil || r == nil:
 			op.s.standings.unprefer(p.part)
-			op.s.g.view.suspect(p.part, st.node)
+			op.s.suspect(p.part, st.node)
 			p.err = errNoNode
 			op.s.g.metrics.retried.WithLabelValues("Fetch").Inc()
 		case r.PreferredReadReplica >= 0 && r.ErrorCode == 0 && len(r.RecordBatches) == 0 && !p.sentOn:

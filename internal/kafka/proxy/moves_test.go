@@ -215,6 +215,23 @@ func TestOlderEpochInTheEnd(t *testing.T) {
 	})
 }
 
+// The requests of a client that disconnects fail, which must not keep the other clients from their leader.
+func TestDepartedClientBarsNoLeader(t *testing.T) {
+	v := newView(nil)
+	v.members[1] = &member{id: 1, up: true}
+	v.learn([]kmsg.MetadataResponseTopic{{Topic: new("t"), TopicID: [16]byte{1}, Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1}}}})
+	p := part{topicKey{name: "t"}, 0}
+	departed, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, ctx := range []context.Context{departed, t.Context()} {
+		s := &session{g: &Gateway{view: v}, ctx: ctx}
+		s.suspect(p, 1)
+		if _, err := v.leader(p); (err == nil) != (ctx == departed) {
+			t.Errorf("the session ended with %v, and the leader with %v", ctx.Err(), err)
+		}
+	}
+}
+
 // A topic whose name is refused is not looked for again and again.
 func TestRefusedTopic(t *testing.T) {
 	v := newView(nil)

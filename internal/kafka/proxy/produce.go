@@ -191,7 +191,7 @@ func (ls *lanes) landed(on *link, req *kmsg.ProduceRequest, batches []*batch, bo
 		for _, b := range batches {
 			touched = append(touched, b.lane)
 			if err != nil {
-				ls.s.g.view.suspect(b.lane.part, on.node)
+				ls.s.suspect(b.lane.part, on.node)
 			}
 			ls.lostLocked(b, reached, err)
 		}

@@ -156,6 +156,13 @@ func (s *session) Close() {
 	s.g.mu.Unlock()
 }
 
+// suspect has all sessions avoid a leader whose request has failed, unless the client's departure explains that.
+func (s *session) suspect(p part, node int32) {
+	if s.ctx.Err() == nil {
+		s.g.view.suspect(p, node)
+	}
+}
+
 // link is the session's connection to a node that is there.
 func (s *session) link(node int32, c class) (*link, error) {
 	addr, ok := s.g.view.address(node)

@@ -129,10 +129,11 @@ func (r *meteredRequest) end(ctx context.Context, bytes int64, err error) error 
 	}
 	m.requests.WithLabelValues(r.operation).Inc()
 	m.seconds.WithLabelValues(r.operation).Observe(time.Since(r.began).Seconds())
+	impatient := ctx.Err() != nil && time.Since(r.began) < stuckAfter // a short deadline says nothing about the store
 	switch {
 	case err == nil && bytes > 0:
 		m.bytes.WithLabelValues(r.operation).Add(float64(bytes))
-	case err == nil, r.operation == "get" && isLost(err), errors.Is(ctx.Err(), context.Canceled):
+	case err == nil, r.operation == "get" && isLost(err), errors.Is(ctx.Err(), context.Canceled), impatient:
 	default:
 		m.errors.WithLabelValues(r.operation).Inc()
 	}

@@ -40,8 +40,11 @@ func TestMeterCounts(t *testing.T) {
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
 	_ = store.Delete(cancelled, "p/a")
+	expired, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	_ = store.Delete(expired, "p/a")
 	_ = store.Delete(ctx, "p/a")
-	for op, want := range map[string][3]float64{"put": {2, 0, 10}, "get": {2, 0, 2}, "list": {1, 0, 0}, "delete": {2, 1, 0}} {
+	for op, want := range map[string][3]float64{"put": {2, 0, 10}, "get": {2, 0, 2}, "list": {1, 0, 0}, "delete": {3, 1, 0}} {
 		got := [3]float64{counted(m.requests, op), counted(m.errors, op), counted(m.bytes, op)}
 		if got != want {
 			t.Errorf("%s: requests, errors and bytes are %v, want %v", op, got, want)
