@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -426,6 +427,29 @@ func TestCorruptManifestIsReplaced(t *testing.T) {
 		must(t, err)
 		h.stop(1)
 		h.start(1) // which a corrupt record in the middle of the file would prevent
+	})
+}
+
+func TestManifestThatARewriteFindsCorruptIsReplaced(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		must(t, g.Snapshot())
+		manifests := g.host.manifests
+		name, end := manifests.End()
+		f, err := h.fs(1).OpenWrite(name)
+		must(t, err)
+		_, err = f.WriteAt([]byte{0xff}, end-1)
+		must(t, errors.Join(err, f.Close()))
+		const other = 999
+		sink, err := manifests.Group(other).Create(1, 1, 1, raft.Configuration{}, 1, nil)
+		must(t, err)
+		_, err = sink.Write(make([]byte, 5<<20))
+		must(t, errors.Join(err, sink.Close(), manifests.Drop(other)))
+		equal(t, len(manifests.Corrupt()), 1)
+		pass(wantedEvery + time.Second)
+		equal(t, len(manifests.Corrupt()), 0)
+		h.stop(1)
+		h.start(1)
 	})
 }
 

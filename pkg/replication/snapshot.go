@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sort"
 	"strings"
 	"sync"
@@ -15,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/storage/manifest"
 )
 
 var keySnapshotIndex = []byte("SnapshotIndex")
@@ -36,15 +34,6 @@ type recordedSnapshots struct {
 
 func (h *Host) recordedSnapshots(replica uint64, st store, end *snapshotEnd, g *Group) *recordedSnapshots {
 	return &recordedSnapshots{SnapshotStore: h.manifests.Group(replica), stable: st, log: st, end: end, group: g}
-}
-
-// Open asks for a new snapshot in place of a corrupt one.
-func (s *recordedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := s.SnapshotStore.Open(id)
-	if _, corrupt := errors.AsType[*manifest.DamageError](err); corrupt && s.group != nil {
-		s.group.WantSnapshot()
-	}
-	return meta, r, err
 }
 
 func (s *recordedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -159,6 +148,7 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 			}
 		case <-h.pressure:
 		}
+		h.replaceCorruptManifests()
 		urgent := h.round.urgent.Load()
 		due := h.dueSnapshots()
 		rest.note(len(due))
@@ -176,6 +166,15 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 		}
 		if h.round.urgent.Add(-urgent) > 0 {
 			h.hastenSnapshots()
+		}
+	}
+}
+
+// replaceCorruptManifests asks for new snapshots. They are made from the state in memory, which is intact.
+func (h *Host) replaceCorruptManifests() {
+	for _, replica := range h.manifests.Corrupt() {
+		if g, open := h.Group(replica); open {
+			g.WantSnapshot()
 		}
 	}
 }

@@ -178,5 +178,6 @@ func (s *Store) adoptLocked(p *pending, offset int64) {
 	s.live -= s.latest[p.group].size
 	e := entry{meta: p.meta, offset: offset, size: recordHeader + int64(len(p.body)), payload: offset + recordHeader + int64(p.start)}
 	s.latest[p.group] = e
+	delete(s.corrupt, p.group)
 	s.live += e.size
 }

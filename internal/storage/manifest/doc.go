@@ -48,8 +48,9 @@
 // When more than half of a file is superseded it is written anew: live records
 // to a temporary file, fsync, rename to the next generation, fsync of the
 // directory, removal of the old one. Open takes the newest generation.
-// A corrupt record would fail the next start, so the file is also rewritten once
-// all such records are superseded.
+// A corrupt live record is copied as it is, and Corrupt lists its group until a new
+// snapshot supersedes it. It would fail the next start, so the file is also rewritten
+// once all such records are superseded.
 //
 // # Non-obvious
 //

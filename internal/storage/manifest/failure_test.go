@@ -3,6 +3,7 @@ package manifest
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
@@ -98,26 +99,44 @@ func TestCorruptionAfterOpen(t *testing.T) {
 	name, end := s.End()
 	expect.That(s.file.WriteAt([]byte("?"), end-1)).Is(t, 1, nil)
 	_, _, err := s.Group(1).Open("1-5")
-	for _, err := range []error{err, s.rewriteLocked()} {
-		corrupt := new(DamageError)
-		expect.That(errors.As(err, &corrupt)).Is(t, true)
-		expect.That(name, corrupt.File).Is(t, fuzzFile, fuzzFile)
-	}
+	corrupt := new(DamageError)
+	expect.That(errors.As(err, &corrupt)).Is(t, true)
+	expect.That(name, corrupt.File).Is(t, fuzzFile, fuzzFile)
 }
 
-func TestRewriteWaitsUntilAllCorruptRecordsAreReplaced(t *testing.T) {
-	s := openOn(t, vfs.NewMem())
+// One bad sector can cover several records, and nobody may have read them.
+func TestRewriteSurvivesCorruptRecords(t *testing.T) {
+	disk := vfs.NewMem()
+	s := openOn(t, disk)
+	s.opts.OnFatal = func(err error) { t.Error(err) }
 	for group := range uint64(3) {
 		put(t, s, group+1, 1, make([]byte, 100))
 	}
 	expect.That(s.file.WriteAt(bytes.Repeat([]byte("?"), 64), s.latest[2].offset-32)).Is(t, 64, nil)
+	for i := range uint64(20) {
+		put(t, s, 3, i+2, make([]byte, 1<<20))
+	}
+	expect.That(fmt.Sprint(s.Corrupt()), s.end < 2*rewriteFloor).Is(t, "[1 2]", true)
 	_, _, err := s.Group(2).Open("1-1")
 	expect.That(errors.As(err, new(*DamageError))).Is(t, true)
-	before := s.generation
-	for i, step := range []struct{ group, rewrites uint64 }{{3, 0}, {2, 0}, {3, 0}, {1, 1}, {1, 1}, {2, 1}} {
-		put(t, s, step.group, uint64(i+2), []byte("new"))
-		expect.That(i, s.generation-before).Is(t, i, step.rewrites)
-	}
+
+	put(t, s, 1, 2, []byte("new"))
+	expect.That(fmt.Sprint(s.Corrupt())).Is(t, "[2]")
+	expect.NoError(t, s.Drop(2))
+	expect.That(len(s.Corrupt()), s.tainted).Is(t, 0, false)
+	expect.NoError(t, s.Close())
+	s = openOn(t, disk)
+	check(t, s, 1, 2, []byte("new"))
+	check(t, s, 3, 21, make([]byte, 1<<20))
+}
+
+func TestCopiedCorruptRecordIsNoTornEnd(t *testing.T) {
+	s := openOn(t, vfs.NewMem())
+	put(t, s, 1, 5, []byte("five"))
+	expect.That(s.file.WriteAt([]byte("?"), s.end-1)).Is(t, 1, nil)
+	expect.NoError(t, errors.Join(s.rewriteLocked(), s.Close()))
+	_, err := Open(s.opts)
+	expect.That(errors.As(err, new(*DamageError))).Is(t, true)
 }
 
 func TestUnreadableSnapshotEndsTheStore(t *testing.T) {

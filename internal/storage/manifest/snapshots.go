@@ -43,13 +43,12 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if s.store.file == nil {
 		return nil, nil, ErrClosed
 	}
-	buf := make([]byte, e.size)
-	if _, err := s.store.file.ReadAt(buf, e.offset); err != nil {
+	buf, err := s.store.readLocked(s.group)
+	if buf == nil {
 		return nil, nil, s.store.failLocked(fmt.Sprintf("read snapshot %s of group %d", id, s.group), err)
 	}
-	if err := checkRecord(buf); err != nil {
-		s.store.corruptGroup, s.store.corruptAt = s.group, e.offset
-		return nil, nil, &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
+	if err != nil {
+		return nil, nil, err
 	}
 	meta := e.meta
 	return &meta, io.NopCloser(bytes.NewReader(buf[e.payload-e.offset:])), nil

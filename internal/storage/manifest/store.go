@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -81,10 +83,9 @@ type Store struct {
 	err        error // set by a failed write, or by Close: nothing more is accepted
 	old        bool  // the file is of the first version
 
-	// A corrupt record that Snapshots.Open has met, if corruptAt is not 0. It would fail the next start, so
-	// the file is rewritten once the record is replaced.
-	corruptGroup uint64
-	corruptAt    int64
+	// A corrupt record would fail the next start, so the file is rewritten once all are replaced.
+	corrupt map[uint64]bool // groups whose newest record is known to be corrupt
+	tainted bool            // the file has such a record, live or not
 
 	queueMu sync.Mutex // taken alone
 	queue   []*pending
@@ -106,7 +107,7 @@ func Open(opts Options) (*Store, error) {
 	if err := opts.FS.MkdirAll(opts.Dir); err != nil {
 		return nil, fmt.Errorf("open manifest log: %w", err)
 	}
-	s := &Store{opts: opts, latest: make(map[uint64]entry), joined: make(chan struct{}, 1)}
+	s := &Store{opts: opts, latest: make(map[uint64]entry), corrupt: make(map[uint64]bool), joined: make(chan struct{}, 1)}
 	names, err := opts.FS.List(opts.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("open manifest log: %w", err)
@@ -179,15 +180,17 @@ func (s *Store) Drop(id uint64) error {
 	if !ok {
 		return s.err
 	}
-	body := make([]byte, 9)
-	body[0] = kindDrop
-	binary.LittleEndian.PutUint64(body[1:], id)
-	if _, err := s.appendLocked(body); err != nil {
+	if _, err := s.appendLocked(dropBody(id)); err != nil {
 		return err
 	}
 	s.live -= old.size
 	delete(s.latest, id)
+	delete(s.corrupt, id)
 	return s.rewriteIfWorthLocked()
+}
+
+func dropBody(group uint64) []byte {
+	return binary.LittleEndian.AppendUint64([]byte{kindDrop}, group)
 }
 
 // End is where the next record goes.
@@ -254,24 +257,36 @@ func recordHead(magic uint32, body []byte) []byte {
 	return binary.LittleEndian.AppendUint32(head, crc32.Checksum(body, castagnoli))
 }
 
-// healedLocked reports whether a corrupt record has been replaced, and no live one is corrupt. One bad
-// sector can cover several records, so it notes the next one that it finds.
-func (s *Store) healedLocked() bool {
-	if s.corruptAt == 0 || s.latest[s.corruptGroup].offset == s.corruptAt {
-		return false
+// Corrupt returns the groups whose newest snapshot was found corrupt. Their owners should take another.
+func (s *Store) Corrupt() []uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.corrupt))
+}
+
+// readLocked returns a group's newest record. With a DamageError it also returns the corrupt bytes.
+func (s *Store) readLocked(group uint64) ([]byte, error) {
+	e := s.latest[group]
+	buf := make([]byte, e.size)
+	if _, err := s.file.ReadAt(buf, e.offset); err != nil {
+		return nil, err
 	}
-	for group, e := range s.latest {
-		buf := make([]byte, e.size)
-		if _, err := s.file.ReadAt(buf, e.offset); err != nil || checkRecord(buf) != nil {
-			s.corruptGroup, s.corruptAt = group, e.offset
-			return false
-		}
+	err := checkRecord(buf)
+	if err == nil {
+		return buf, nil
 	}
-	return true
+	damage := &DamageError{File: s.path(s.generation), Offset: e.offset, Reason: err.Error()}
+	if !s.corrupt[group] {
+		s.opts.Logger.Error("a manifest is corrupt; its replica writes a new one", "do", "check the disk", "replica", group, "err", damage)
+	}
+	s.corrupt[group] = true
+	s.tainted = true
+	return buf, damage
 }
 
 func (s *Store) rewriteIfWorthLocked() error {
-	if s.end < s.rewriteAt || s.end < max(rewriteFloor, 2*s.live) && !s.healedLocked() {
+	healed := s.tainted && len(s.corrupt) == 0
+	if s.end < s.rewriteAt || s.end < max(rewriteFloor, 2*s.live) && !healed {
 		return nil
 	}
 	err := s.rewriteLocked()
@@ -328,7 +343,8 @@ func (s *Store) rewriteTo(generation uint64) (named bool, err error) {
 	}
 	old := s.file
 	s.file, s.latest, s.end = f, latest, end
-	s.live, s.corruptAt = 0, 0
+	s.live = 0
+	s.tainted = len(s.corrupt) > 0
 	for _, e := range latest {
 		s.live += e.size
 	}
@@ -340,6 +356,8 @@ func (s *Store) rewriteTo(generation uint64) (named bool, err error) {
 	return true, errors.Join(old.Close(), s.opts.FS.Remove(s.path(oldGeneration)))
 }
 
+// copyLive also copies corrupt records: the log stays bounded while a closed replica cannot replace
+// its own, and the next start still finds it.
 func (s *Store) copyLive(f vfs.File) (map[uint64]entry, int64, error) {
 	head, err := fileHead(s.opts.Identity)
 	if err != nil {
@@ -351,12 +369,9 @@ func (s *Store) copyLive(f vfs.File) (map[uint64]entry, int64, error) {
 	end := int64(len(head))
 	latest := make(map[uint64]entry, len(s.latest))
 	for id, e := range s.latest {
-		buf := make([]byte, e.size)
-		if _, err := s.file.ReadAt(buf, e.offset); err != nil {
+		buf, err := s.readLocked(id)
+		if buf == nil {
 			return nil, 0, err
-		}
-		if err := checkRecord(buf); err != nil {
-			return nil, 0, &DamageError{File: s.path(s.generation), Offset: e.offset, Reason: err.Error()}
 		}
 		binary.LittleEndian.PutUint32(buf, recordMagic) // it may have been part of a batch
 		if _, err := f.WriteAt(buf, end); err != nil {
@@ -367,7 +382,13 @@ func (s *Store) copyLive(f vfs.File) (map[uint64]entry, int64, error) {
 		latest[id] = e
 		end += e.size
 	}
-	return latest, end, nil
+	if len(s.corrupt) == 0 {
+		return latest, end, nil
+	}
+	// A valid record must follow, or a corrupt one could pass for a torn end. No group has the id 0.
+	body := dropBody(0)
+	n, err := f.WriteVAt([][]byte{recordHead(recordMagic, body), body}, end)
+	return latest, end + n, err
 }
 
 func fileHead(id identity.Identity) ([]byte, error) {
