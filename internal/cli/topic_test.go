@@ -65,7 +65,7 @@ func (f *forgetful) serve(in net.Conn) {
 			if err != nil {
 				return
 			}
-			if key := kmsg.Key(binary.BigEndian.Uint16(frame[4:])); key == kmsg.CreateTopics || key == kmsg.DeleteTopics {
+			if key := kmsg.Key(binary.BigEndian.Uint16(frame[4:])); key == kmsg.CreateTopics || key == kmsg.CreatePartitions || key == kmsg.DeleteTopics {
 				lost.Store(f.lose.Swap(passes))
 			}
 			if _, err := out.Write(frame); err != nil {
@@ -117,6 +117,7 @@ func TestTopicAnswersLost(t *testing.T) {
 		{"create orders --partitions 2", passes, 3, `topic "orders" already exists`},
 		{"create orders --partitions 3", resets, 3, `topic "orders" already exists`},
 		{"create orders --if-not-exists", resets, 0, "orders already exists"},
+		{"alter orders --partitions 4", resets, 1, "this command may have added them"},
 		{"delete --yes orders", resets, 1, "this command may have deleted it"},
 		{"delete --yes orders", passes, 3, `topic "orders" does not exist; raftsman topic list`},
 		{"delete --yes orders --if-exists", resets, 0, "orders does not exist"},

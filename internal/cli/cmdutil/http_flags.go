@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ type HTTPFlags struct {
 	namedBy    string // where the addresses come from, if not from the usual flags
 	preferred  int    // the one that answered last, to be asked first
 	noMajority bool   // a search has found only nodes in a minority, and is not repeated
+	inDoubt    bool   // a node may have carried out the last request without saying so
 	// SkipNotFound makes Call ask the next node after a 404, for objects that a lagging node may not know.
 	SkipNotFound bool
 	// NodeTimeout, unless it is 0, is how long each node may take to respond.
@@ -108,6 +110,7 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 	var failed []string
 	var fallback *adminclient.Response
 	first := h.preferred
+	h.inDoubt = false
 	for i := range addrs {
 		at := (first + i) % len(addrs)
 		limit := timeout
@@ -119,6 +122,7 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 		}
 		resp, err := respond(cmd.Context(), adminclient.Request{Method: method, Addr: addrs[at], Path: path, Body: send}, limit)
 		s, b := resp.Code, resp.Body
+		h.inDoubt = h.inDoubt || mayHaveActed(method, s, err)
 		var usage exitcode.UsageError
 		switch {
 		case err == nil && enough(s) && majority && resp.FromMinority() && !h.noMajority:
@@ -151,6 +155,14 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 		return 0, nil, UnreachableError{fmt.Errorf("can't reach the node at %s; is it running? %s name the nodes' HTTP addresses", failed[0], namedBy)}
 	}
 	return 0, nil, UnreachableError{fmt.Errorf("no node responds:\n  %s\nare they running? %s name the nodes' HTTP addresses", strings.Join(failed, "\n  "), namedBy)}
+}
+
+// mayHaveActed reports whether a change has reached a node, and its result is unknown.
+func mayHaveActed(method string, status int, err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); method == http.MethodGet || ok && op.Op == "dial" {
+		return false
+	}
+	return err != nil || status == http.StatusServiceUnavailable
 }
 
 func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
@@ -221,6 +233,9 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 		}
 		if missing := missingInProfile(cmd.Context()); missing != "" && (status == http.StatusUnauthorized || strings.Contains(e.said.Text, "requires TLS")) {
 			return fmt.Errorf("%s (%w)", missing, e)
+		}
+		if h.inDoubt && (status == http.StatusNotFound || status == http.StatusConflict) {
+			return fmt.Errorf("%w; this command may have caused that: it asked another node first, and got no result", e)
 		}
 		return e
 	}

@@ -7,15 +7,11 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 	"uuid"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -38,24 +34,10 @@ func NewTopic() *cobra.Command {
 	return cmdutil.Group("topic", "Create, describe, change and delete topics", newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicConfig(), newTopicTrim(), newTopicDelete())
 }
 
-// topicRequests counts the requests to create or delete a topic. The client asks again
-// when the connection breaks before the answer: that the topic exists then, or does not,
-// may be the first request's doing.
-type topicRequests struct{ sent atomic.Int32 }
-
-// OnBrokerWrite implements kgo.HookBrokerWrite.
-func (r *topicRequests) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	if k := kmsg.Key(key); k == kmsg.CreateTopics || k == kmsg.DeleteTopics {
-		r.sent.Add(1)
-	}
-}
-
-func (r *topicRequests) again() bool { return r.sent.Load() > 1 }
-
 // doubt adds to an error that is no node's answer that it may have been done.
-func (r *topicRequests) doubt(err error) error {
+func doubt(asked *cmdutil.Sends, err error) error {
 	var answer *kerr.Error
-	if r.sent.Load() == 0 || errors.As(err, &answer) {
+	if !asked.Any() || errors.As(err, &answer) {
 		return err
 	}
 	return fmt.Errorf("no response arrived, but the request may have succeeded (see raftsman topic list): %w", err)

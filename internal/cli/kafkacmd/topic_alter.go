@@ -75,6 +75,9 @@ is refused without --accept-loss.` + choiceHelp,
 				if err == nil && partitions > 0 {
 					err = call.topics.Grow(ctx, call.name, partitions, check)
 				}
+				if errors.Is(err, kerr.InvalidPartitions) && call.asked.Repeated() && hasPartitions(ctx, call.adm, call.name, partitions) {
+					return altered, fmt.Errorf("topic %q has %d partitions, and this command may have added them: the connection broke before the answer", call.name, partitions)
+				}
 				if err == nil && factor > 0 {
 					replicas := map[string]*string{config.ReplicationFactor: new(fmt.Sprint(factor))}
 					warnings, err = sendChange(ctx, cmd, call.client, losses.Change{Of: topic, Values: replicas, DryRun: check})

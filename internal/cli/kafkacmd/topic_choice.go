@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -116,18 +117,18 @@ type topicCall struct {
 	adm    *kadm.Client
 	client *kgo.Client
 	topics clientutil.Topics
-	asked  *topicRequests
+	asked  *cmdutil.Sends
 }
 
 // eachTopic changes topics in turn, each with its own timeout, and shows those that succeeded. A
 // refusal of one does not stop the others.
 func eachTopic[R interface{ table(io.Writer) }](cmd *cobra.Command, kafka *cmdutil.KafkaFlags, format output.Format, names []string, single bool,
 	change func(context.Context, topicCall) (R, error)) error {
-	var asked topicRequests
+	asked := cmdutil.Sends{Of: []kmsg.Key{kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics}}
 	results := []R{}
 	err := kafka.AdminWith(cmd, []kgo.Opt{kgo.WithHooks(&asked)}, func(_ context.Context, adm *kadm.Client, client *kgo.Client) (failed error) {
 		for i, name := range names {
-			asked.sent.Store(0)
+			asked.Reset()
 			ctx, cancel := context.WithTimeout(cmd.Context(), cmdutil.AdminTimeout)
 			result, err := change(ctx, topicCall{name, adm, client, clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}, &asked})
 			late := ctx.Err() != nil

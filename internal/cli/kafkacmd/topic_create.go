@@ -69,12 +69,12 @@ func (c *topicCreate) create(ctx context.Context, call topicCall, values map[str
 	resp, err := call.topics.Create(ctx, name, c.partitions, c.replicas, values, c.check)
 	exists := errors.Is(err, kerr.TopicAlreadyExists)
 	switch {
-	case exists && !c.tolerant && call.asked.again() && hasPartitions(ctx, call.adm, name, c.partitions):
+	case exists && !c.tolerant && call.asked.Repeated() && hasPartitions(ctx, call.adm, name, c.partitions):
 		return topicCreated{}, fmt.Errorf("topic %q exists, and this command may have created it: the connection broke before the answer; raftsman topic describe %s shows it, --if-not-exists leaves it as it is", name, suggest.Operand(name))
 	case exists && !c.tolerant:
 		return topicCreated{}, exitcode.Refusef("topic %q already exists: raftsman topic describe %s shows it, --if-not-exists leaves it as it is", name, suggest.Operand(name))
 	case err != nil && !exists:
-		return topicCreated{}, fmt.Errorf("create topic %q: %w%s", name, call.asked.doubt(err), nearSetting(slices.Sorted(maps.Keys(values))))
+		return topicCreated{}, fmt.Errorf("create topic %q: %w%s", name, doubt(call.asked, err), nearSetting(slices.Sorted(maps.Keys(values))))
 	case c.check && !exists:
 		return topicCreated{topicInfo{Name: name, Partitions: int(resp.NumPartitions), ReplicationFactor: int(resp.ReplicationFactor)}, false, true}, nil
 	}

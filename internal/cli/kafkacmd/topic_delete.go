@@ -55,12 +55,12 @@ func newTopicDelete() *cobra.Command {
 				}
 				unknown := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 				switch {
-				case unknown && !choice.tolerant && call.asked.again():
+				case unknown && !choice.tolerant && call.asked.Repeated():
 					return deleted{}, fmt.Errorf("topic %q does not exist, and this command may have deleted it: the connection broke before the answer; raftsman topic list lists them", call.name)
 				case unknown && !choice.tolerant:
 					return deleted{}, cmdutil.UnknownTopic(ctx, call.adm, call.name)
 				case err != nil && !unknown:
-					return deleted{}, fmt.Errorf("delete topic %q: %w", call.name, call.asked.doubt(err))
+					return deleted{}, fmt.Errorf("delete topic %q: %w", call.name, doubt(call.asked, err))
 				}
 				return deleted{call.name, !unknown}, nil
 			})

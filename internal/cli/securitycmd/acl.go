@@ -28,6 +28,7 @@ func NewACL() *cobra.Command {
 		all     bool
 		confirm cmdutil.Confirmation
 		remove  *cobra.Command
+		sends   = cmdutil.Sends{Of: []kmsg.Key{kmsg.DeleteACLs}}
 	)
 	remove = newACLCommand(&cobra.Command{
 		Use: "delete", Short: "Delete the ACLs that match, and list them",
@@ -37,24 +38,38 @@ func NewACL() *cobra.Command {
 		if f.selectsAll() != all {
 			return nil, exitcode.Invalid(errors.New("say which ACLs to delete, or give only --all"))
 		}
+		listed, err := listACLs(ctx, client, f)
+		if err != nil {
+			return nil, err
+		}
 		if !confirm.Given() {
-			acls, err := listACLs(ctx, client, f)
 			switch {
-			case err != nil:
-				return nil, err
-			case len(acls) == 0 && all:
+			case len(listed) == 0 && all:
 				return nil, nil
-			case len(acls) == 0:
+			case len(listed) == 0:
 				return nil, errNoMatch
 			}
-			if err := confirm.Confirm(remove, fmt.Sprintf("Delete %s, which raftsman acl list shows?", output.Plural(len(acls), "ACL", "ACLs"))); err != nil {
+			if err := confirm.Confirm(remove, fmt.Sprintf("Delete %s, which raftsman acl list shows?", output.Plural(len(listed), "ACL", "ACLs"))); err != nil {
 				return nil, err
 			}
 		}
 		ctx, cancel := context.WithTimeout(remove.Context(), cmdutil.AdminTimeout)
 		defer cancel()
-		return deleteACLs(ctx, client, f)
-	})
+		deleted, err := deleteACLs(ctx, client, f)
+		if err != nil {
+			return nil, err
+		}
+		if sends.Repeated() { // the response lacks what an earlier attempt has deleted
+			deleted = append(deleted, listed...)
+		}
+		switch {
+		case len(deleted) > 0 || all:
+			return deleted, nil
+		case sends.Repeated():
+			return nil, errors.New("no ACL matches now, but this command may have deleted some: a response was lost")
+		}
+		return nil, errNoMatch
+	}, kgo.WithHooks(&sends))
 	confirm.Bind(remove)
 	remove.Flags().BoolVar(&all, "all", false, "delete every ACL")
 	return cmdutil.Group("acl", "Allow and deny operations on topics, groups and the cluster",
@@ -75,7 +90,7 @@ A producer needs write on its topic. A consumer needs read on its topic and on i
 		}, listACLs), remove)
 }
 
-func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *aclFlags) ([]auth.ACL, error)) *cobra.Command {
+func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *aclFlags) ([]auth.ACL, error), opts ...kgo.Opt) *cobra.Command {
 	var (
 		kafka  cmdutil.KafkaFlags
 		format output.Format
@@ -86,7 +101,7 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 		if err := flags.parse(cmd.Name() == "create"); err != nil {
 			return exitcode.Invalid(err)
 		}
-		client, err := kafka.Connect(cmd)
+		client, err := kafka.Connect(cmd, opts...)
 		if err != nil {
 			return err
 		}
@@ -165,9 +180,6 @@ func deleteACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []au
 		for _, m := range r.MatchingACLs {
 			acls = append(acls, aclOf(m.ResourceType, m.ResourceName, m.ResourcePatternType, m.Principal, m.Host, m.Operation, m.PermissionType))
 		}
-	}
-	if len(acls) == 0 && !f.selectsAll() {
-		return nil, errNoMatch
 	}
 	return acls, nil
 }

@@ -53,8 +53,8 @@ func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm
 }
 
 // alterUser changes one credential, since a request can't change two of the same user.
-func alterUser(ctx context.Context, adm *kadm.Client, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
-	altered, err := adm.AlterUserSCRAMs(ctx, del, set)
+func alterUser(ctx context.Context, adm *kadm.Client, name string, set []kadm.UpsertSCRAM) error {
+	altered, err := adm.AlterUserSCRAMs(ctx, nil, set)
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func checkExistence(ctx context.Context, adm *kadm.Client, name string, want boo
 
 func setPassword(ctx context.Context, adm *kadm.Client, name, password string) error {
 	for i, mechanism := range []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256} {
-		err := alterUser(ctx, adm, name, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: mechanism, Iterations: auth.MinIterations, Password: password}})
+		err := alterUser(ctx, adm, name, []kadm.UpsertSCRAM{{User: name, Mechanism: mechanism, Iterations: auth.MinIterations, Password: password}})
 		if err != nil && i > 0 {
 			return fmt.Errorf("the password is set for SCRAM-SHA-512 alone: %w; run raftsman user set-password", err)
 		} else if err != nil {
@@ -214,7 +214,7 @@ func deleteUser(ctx context.Context, adm *kadm.Client, name string) error {
 		return exitcode.Refusef("user %q does not exist; raftsman user list shows all", name)
 	}
 	for _, c := range found[0].CredInfos {
-		if err := alterUser(ctx, adm, name, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil); err != nil {
+		if err := clientutil.DeleteCredential(ctx, adm, name, c.Mechanism); err != nil {
 			return fmt.Errorf("delete the %s credential of user %q: %w", c.Mechanism, name, err)
 		}
 	}

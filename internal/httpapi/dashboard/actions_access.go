@@ -78,8 +78,7 @@ func deleteUser(ctx context.Context, c *call, in userRequest) (any, error) {
 			return unknownError{fmt.Errorf("user %q does not exist", in.User)}
 		}
 		for _, cred := range found[in.User].CredInfos {
-			done, failed := adm.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: in.User, Mechanism: cred.Mechanism}}, nil)
-			err = cmp.Or(err, failed, clientutil.Explain(done[in.User].Err, done[in.User].ErrMessage))
+			err = cmp.Or(err, clientutil.DeleteCredential(ctx, adm, in.User, cred.Mechanism))
 		}
 		return err
 	})

@@ -96,13 +96,22 @@ func (g Group) DeleteOffsets(ctx context.Context, client *kgo.Client, partitions
 // DeleteGroup deletes a group of any type with its offsets.
 func DeleteGroup(ctx context.Context, adm *kadm.Client, name string) error {
 	message := "records of the share group still wait for its dead-letter topic; see raftsman cluster health"
+	existed := false
 	err := AwaitCoordinator(ctx, func() error {
+		if !existed {
+			described, _ := DescribeGroups(ctx, adm, name) // the deletion reports any failure
+			g, answered := described[name]
+			existed = answered && g.Err == nil
+		}
 		deleted, err := adm.DeleteGroup(ctx, name)
 		if errors.Is(deleted.Err, kerr.PolicyViolation) {
 			message = cmp.Or(deleted.ErrMessage, message) // older versions of the response have none
 		}
 		return cmp.Or(deleted.Err, err)
 	})
+	if existed && errors.Is(err, kerr.GroupIDNotFound) {
+		return nil // an attempt whose response was late or lost has deleted it
+	}
 	if errors.Is(err, kerr.PolicyViolation) {
 		return Explain(err, message)
 	}
