@@ -6,7 +6,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -25,12 +24,8 @@ func (n *Node) countSyncs() error {
 	counted := vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
 	n.files = vfs.NewWatched(counted, datadir.IsLogFile, datadir.IsWALFile)
 	n.cfg.FS = n.files
-	n.cfg.board.Watch(func() []jobs.Problem {
-		if !counted.Waiting() {
-			return nil
-		}
-		return []jobs.Problem{{Kind: *jobs.FileHangs, Cause: "a call to the file system has not returned"}}
-	})
+	watch := &fileWatch{files: counted, log: n.log}
+	n.cfg.board.Watch(watch.problems)
 	return nil
 }
 

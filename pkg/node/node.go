@@ -173,7 +173,7 @@ func (n *Node) Status() string {
 
 // Alive says which of the node's own loops have stopped, or nil. A node that is not
 // alive does not get well by itself: it has to be started again. A disk that hangs
-// is none of the reasons, for the node goes on when the disk does; nor is etcd.
+// is none of the reasons, for the node goes on when the disk does; nor is a shortage of descriptors, or etcd.
 // It does not block.
 func (n *Node) Alive() error {
 	select {
@@ -181,5 +181,5 @@ func (n *Node) Alive() error {
 	default:
 		return nil // no loop runs yet
 	}
-	return n.turns.Check(n.monitor.Stalled())
+	return n.turns.Check(n.monitor.Stalled() || n.files.Shortage() != nil)
 }

@@ -38,6 +38,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 		err = errors.Join(err, n.shutDown())
 		n.end(err)
 	}()
+	n.files.WaitWhile(func() bool { return stop.Err() == nil && ctx.Err() == nil })
 	var identified atomic.Bool
 	started := httpapi.WhileStarting(n.httpLn, n.keyring, func() string {
 		if identified.Load() {

@@ -307,14 +307,21 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 // survive: waiting for a disk that failed could take for ever, and the other
 // nodes take over as soon as the connections break.
 func endNow(err error) {
-	what := "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:"
-	if errors.Is(err, vfs.ErrLost) {
-		what = "raftsman: this node has lost a file, so it exits at once:"
-	} else if errors.Is(err, etcdmember.ErrFatal) {
-		what = "raftsman: this node exits at once; check the disk and etcd/ in the data directory before you restart it:"
-	}
-	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, what, err)
+	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, lastWords(err), err)
 	os.Exit(1)
+}
+
+// lastWords blames the disk only for an error that has no other cause.
+func lastWords(err error) string {
+	switch remedy := vfs.Remedy(err); {
+	case errors.Is(err, vfs.ErrLost):
+		return "raftsman: this node has lost a file, so it exits at once:"
+	case remedy != "":
+		return "raftsman: this node exits at once, because " + remedy + "; then restart it:"
+	case errors.Is(err, etcdmember.ErrFatal):
+		return "raftsman: this node exits at once; check the disk and etcd/ in the data directory before you restart it:"
+	}
+	return "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:"
 }
 
 // serve runs a node that was told where etcd is.

@@ -38,13 +38,32 @@ type fatalHook func(error)
 
 // OnWrite does not return, because etcd would continue after its error.
 func (onFatal fatalHook) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
-	err := fmt.Errorf("%w: %s", ErrFatal, reason(e, fields))
+	var err error = fatalError{text: reason(e, fields), cause: causeOf(fields)}
 	if onFatal != nil {
 		onFatal(err)
 	}
 	time.AfterFunc(2*time.Second, func() { os.Exit(1) }) // standard error may block
 	fmt.Fprintln(os.Stderr, "raftsman:", err)
 	os.Exit(1)
+}
+
+// fatalError is an ErrFatal that also wraps etcd's own error, whose text may have been redacted.
+type fatalError struct {
+	text  string
+	cause error
+}
+
+func (e fatalError) Error() string        { return ErrFatal.Error() + ": " + e.text }
+func (e fatalError) Is(target error) bool { return target == ErrFatal }
+func (e fatalError) Unwrap() error        { return e.cause }
+
+func causeOf(fields []zapcore.Field) error {
+	for _, f := range fields {
+		if err, ok := f.Interface.(error); ok {
+			return err
+		}
+	}
+	return nil
 }
 
 // reason repeats an entry's message with its error, because the log may not be written before the process ends.

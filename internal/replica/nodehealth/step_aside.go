@@ -2,6 +2,7 @@ package nodehealth
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
@@ -69,7 +70,7 @@ func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
 	aside := impaired(own) && othersSuffice(m.slow.conditions(now), m.Peers.Alive)
 	if was := m.Aside(m.Self); aside && !was {
 		p := own.Problems[slices.IndexFunc(own.Problems, stepsAside)]
-		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", p.Remedy, "cause", p.Cause)
+		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", strings.ReplaceAll(p.Remedy, "$ADVICE", p.Advice), "cause", p.Cause)
 	} else if was && !aside {
 		m.Logger.Info("this node serves clients again")
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
-// WithRemedy adds to an error about damaged files what to do.
+// WithRemedy adds to an error about files what to do.
 func WithRemedy(err error) error {
 	var (
 		inWAL      *wal.DamageError
@@ -20,7 +20,9 @@ func WithRemedy(err error) error {
 		inFile     *vfs.DamageError
 		foreign    *identity.MismatchError
 	)
-	switch {
+	switch remedy := vfs.Remedy(err); {
+	case remedy != "":
+		return fmt.Errorf("%w; %s", err, remedy)
 	case errors.As(err, &inWAL), errors.As(err, &inManifest), errors.As(err, &inSegment), errors.As(err, &inFile):
 		return fmt.Errorf("%w; nothing was cut off: keep a copy, see what is left with `raftsman debug`, check the disk, and start this node with an empty data directory to have it rebuilt from the others", err)
 	case errors.As(err, &foreign):

@@ -9,11 +9,13 @@ const (
 	CallVolume = "syncfs"
 )
 
-// Counted is a file system that reports each sync, and counts the calls that have not returned (pending.go).
+// Counted is a file system that reports each sync, counts the calls that have not returned (pending.go),
+// and waits out a shortage of descriptors or memory (shortage.go).
 type Counted struct {
 	FS
 	count func(call, name string)
 	pending
+	shortage
 }
 
 // NewCounted wraps base. count runs before each Sync of a File, a directory and
@@ -27,7 +29,23 @@ type countedFile struct {
 	c *Counted
 }
 
-func (c *Counted) wrap(f File, err error) (File, error) {
+// run makes a call that may be repeated. No sync is one: a failed sync has lost what was written.
+func (c *Counted) run(call func() error) error {
+	defer c.begin().end()
+	return c.retry(lacksResources, call)
+}
+
+// result is run for a call with a result.
+func result[T any](c *Counted, call func() (T, error)) (value T, err error) {
+	err = c.run(func() error {
+		value, err = call()
+		return err
+	})
+	return value, err
+}
+
+func (c *Counted) open(open func(string) (File, error), name string) (File, error) {
+	f, err := result(c, func() (File, error) { return open(name) })
 	if err != nil {
 		return nil, err
 	}
@@ -35,22 +53,13 @@ func (c *Counted) wrap(f File, err error) (File, error) {
 }
 
 // Open implements FS.
-func (c *Counted) Open(name string) (File, error) {
-	defer c.begin().end()
-	return c.wrap(c.FS.Open(name))
-}
+func (c *Counted) Open(name string) (File, error) { return c.open(c.FS.Open, name) }
 
 // OpenWrite implements FS.
-func (c *Counted) OpenWrite(name string) (File, error) {
-	defer c.begin().end()
-	return c.wrap(c.FS.OpenWrite(name))
-}
+func (c *Counted) OpenWrite(name string) (File, error) { return c.open(c.FS.OpenWrite, name) }
 
 // Create implements FS.
-func (c *Counted) Create(name string) (File, error) {
-	defer c.begin().end()
-	return c.wrap(c.FS.Create(name))
-}
+func (c *Counted) Create(name string) (File, error) { return c.open(c.FS.Create, name) }
 
 // Total returns the size of the wrapped file system.
 func (c *Counted) Total(dir string) (uint64, error) { return Total(c.FS, dir) }
@@ -62,7 +71,8 @@ func (c *Counted) Inodes(dir string) (free, total uint64) { return Inodes(c.FS, 
 func (c *Counted) SyncDir(dir string) error {
 	c.count(CallDir, dir)
 	defer c.begin().end()
-	return c.FS.SyncDir(dir)
+	// Only opening the directory can lack a descriptor, so this repeats no sync.
+	return c.retry(lacksDescriptors, func() error { return c.FS.SyncDir(dir) })
 }
 
 func (f *countedFile) Sync() error {
@@ -88,7 +98,7 @@ type countedVolume struct {
 
 // Volume implements FS.
 func (c *Counted) Volume(dir string) (Volume, error) {
-	v, err := c.FS.Volume(dir)
+	v, err := result(c, func() (Volume, error) { return c.FS.Volume(dir) })
 	if err != nil {
 		return nil, err
 	}

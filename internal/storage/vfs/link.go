@@ -33,8 +33,7 @@ func (f cappedFS) Link(oldName, newName string) error { return Link(f.FS, oldNam
 
 // Link implements the function Link.
 func (c *Counted) Link(oldName, newName string) error {
-	defer c.begin().end()
-	return Link(c.FS, oldName, newName)
+	return c.run(func() error { return Link(c.FS, oldName, newName) })
 }
 
 // Link implements the function Link. The hook sees the creation of newName.

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,27 +22,11 @@ var OS FS = osFS{}
 type osFS struct{}
 
 func (osFS) open(name string, flag int) (File, error) {
-	f, err := openPatiently(name, flag)
+	f, err := openFile(name, flag)
 	if err != nil {
-		return nil, err
+		return nil, asFull(err)
 	}
 	return &osFile{File: f}, nil
-}
-
-const (
-	// descriptorPatience is how long opening a file waits while the process may have
-	// no more of them: clients that come at once may take all, and go again. That is no
-	// failure of the disk.
-	descriptorPatience = 30 * time.Second
-	descriptorPause    = 20 * time.Millisecond
-)
-
-func openPatiently(name string, flag int) (f *os.File, err error) {
-	err = patiently(func() error {
-		f, err = openFile(name, flag)
-		return err
-	})
-	return f, asFull(err)
 }
 
 // openFile is os.OpenFile without the five system calls with which that tries to poll a file.
@@ -56,19 +39,6 @@ func openFile(name string, flag int) (*os.File, error) {
 		}
 		if !errors.Is(err, unix.EINTR) {
 			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
-		}
-	}
-}
-
-// patiently tries again what has found no descriptor.
-func patiently(try func() error) error {
-	for end := time.Now().Add(descriptorPatience); ; time.Sleep(descriptorPause) {
-		err := try()
-		if !errors.Is(err, unix.EMFILE) && !errors.Is(err, unix.ENFILE) {
-			return err
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("%w for %s; raise the limit of open files (LimitNOFILE= of a systemd unit, ulimit -n)", err, descriptorPatience)
 		}
 	}
 }
@@ -86,19 +56,13 @@ func (o osFS) OpenWrite(name string) (File, error) { return o.open(name, os.O_RD
 func (o osFS) Create(name string) (File, error) {
 	return o.open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
-func (osFS) RemoveAll(name string) error {
-	return patiently(func() error { return os.RemoveAll(name) })
-}
+func (osFS) RemoveAll(name string) error           { return os.RemoveAll(name) }
 func (osFS) Remove(name string) error              { return os.Remove(name) }
 func (osFS) Rename(oldName, newName string) error  { return asFull(os.Rename(oldName, newName)) }
 func (osFS) MkdirAll(name string) error            { return asFull(os.MkdirAll(name, 0o750)) }
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 func (osFS) List(dir string) (names []string, err error) {
-	var entries []fs.DirEntry
-	err = patiently(func() error {
-		entries, err = os.ReadDir(dir) // sorted by name
-		return err
-	})
+	entries, err := os.ReadDir(dir) // sorted by name
 	for _, e := range entries {
 		if !foreign(e.Name()) {
 			names = append(names, e.Name())
@@ -121,7 +85,7 @@ func foreign(name string) bool {
 }
 
 func (osFS) SyncDir(dir string) error {
-	d, err := openPatiently(dir, os.O_RDONLY)
+	d, err := openFile(dir, os.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -4,14 +4,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // TestOpenWaitsForDescriptors: a process that may open nothing more just now has a file
@@ -49,16 +45,18 @@ func TestOpenWaitsForDescriptors(t *testing.T) {
 		taken = append(taken, f)
 	}
 	done := make(chan error)
+	fsys := NewCounted(OS, func(_, _ string) {})
 	tries := []func() error{
 		func() error {
-			f, err := OS.Open(name)
+			f, err := fsys.Open(name)
 			if err == nil {
 				err = f.Close()
 			}
 			return err
 		},
-		func() error { _, err := OS.List(dir); return err },
-		func() error { return OS.RemoveAll(filepath.Join(dir, "tree")) },
+		func() error { _, err := fsys.List(dir); return err },
+		func() error { return fsys.SyncDir(dir) },
+		func() error { return fsys.RemoveAll(filepath.Join(dir, "tree")) },
 	}
 	for _, try := range tries {
 		go func() { done <- try() }()
@@ -66,7 +64,7 @@ func TestOpenWaitsForDescriptors(t *testing.T) {
 	select {
 	case err := <-done:
 		t.Fatalf("it did not wait: %v", err)
-	case <-time.After(5 * descriptorPause):
+	case <-time.After(2 * shortagePause):
 	}
 	for _, f := range taken {
 		f.Close()
@@ -86,13 +84,4 @@ func TestUsedUpQuotaIsAFullDisk(t *testing.T) {
 	if err := asFull(unix.EIO); err != unix.EIO {
 		t.Errorf("got %v", err)
 	}
-}
-
-func TestWaitForDescriptorsEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for cause, wait := range map[error]time.Duration{syscall.EMFILE: descriptorPatience, syscall.ENFILE: descriptorPatience, syscall.EIO: 0} {
-			began := time.Now()
-			expect.That(patiently(func() error { return cause }), time.Since(began).Round(time.Second)).Is(t, cause, wait)
-		}
-	})
 }

@@ -34,77 +34,65 @@ func (p *pending) Waiting() bool {
 
 // Remove implements FS.
 func (c *Counted) Remove(name string) error {
-	defer c.begin().end()
-	return c.FS.Remove(name)
+	return c.run(func() error { return c.FS.Remove(name) })
 }
 
 // RemoveAll implements FS. A tree is not counted, because a sound disk can take minutes for it.
 func (c *Counted) RemoveAll(name string) error {
+	remove := func() error { return c.FS.RemoveAll(name) }
 	if info, err := c.Stat(name); err == nil && info.IsDir() {
-		return c.FS.RemoveAll(name)
+		return c.retry(lacksResources, remove)
 	}
-	defer c.begin().end()
-	return c.FS.RemoveAll(name)
+	return c.run(remove)
 }
 
 // Rename implements FS.
 func (c *Counted) Rename(oldName, newName string) error {
-	defer c.begin().end()
-	return c.FS.Rename(oldName, newName)
+	return c.run(func() error { return c.FS.Rename(oldName, newName) })
 }
 
 // MkdirAll implements FS.
 func (c *Counted) MkdirAll(name string) error {
-	defer c.begin().end()
-	return c.FS.MkdirAll(name)
+	return c.run(func() error { return c.FS.MkdirAll(name) })
 }
 
 // List implements FS.
 func (c *Counted) List(dir string) ([]string, error) {
-	defer c.begin().end()
-	return c.FS.List(dir)
+	return result(c, func() ([]string, error) { return c.FS.List(dir) })
 }
 
 // Stat implements FS.
 func (c *Counted) Stat(name string) (fs.FileInfo, error) {
-	defer c.begin().end()
-	return c.FS.Stat(name)
+	return result(c, func() (fs.FileInfo, error) { return c.FS.Stat(name) })
 }
 
 // Free implements FS.
 func (c *Counted) Free(dir string) (uint64, error) {
-	defer c.begin().end()
-	return c.FS.Free(dir)
+	return result(c, func() (uint64, error) { return c.FS.Free(dir) })
 }
 
 func (f *countedFile) ReadAt(p []byte, off int64) (int, error) {
-	defer f.c.begin().end()
-	return f.File.ReadAt(p, off)
+	return result(f.c, func() (int, error) { return f.File.ReadAt(p, off) })
 }
 
 func (f *countedFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.c.begin().end()
-	return f.File.WriteAt(p, off)
+	return result(f.c, func() (int, error) { return f.File.WriteAt(p, off) })
 }
 
 func (f *countedFile) WriteVAt(bufs [][]byte, off int64) (int64, error) {
-	defer f.c.begin().end()
-	return f.File.WriteVAt(bufs, off)
+	return result(f.c, func() (int64, error) { return f.File.WriteVAt(bufs, off) })
 }
 
 func (f *countedFile) Truncate(size int64) error {
-	defer f.c.begin().end()
-	return f.File.Truncate(size)
+	return f.c.run(func() error { return f.File.Truncate(size) })
 }
 
 func (f *countedFile) Preallocate(size int64) error {
-	defer f.c.begin().end()
-	return f.File.Preallocate(size)
+	return f.c.run(func() error { return f.File.Preallocate(size) })
 }
 
 func (f *countedFile) Size() (int64, error) {
-	defer f.c.begin().end()
-	return f.File.Size()
+	return result(f.c, func() (int64, error) { return f.File.Size() })
 }
 
 func (f *countedFile) Close() error {
