@@ -182,11 +182,6 @@ func (l localPartition) Confirm() error {
 	if !leading || l.p.VerifyTerm(uint64(o.Epoch)) != nil {
 		return kerr.NotLeaderForPartition
 	}
-	// A leader that failed to apply an entry may lack what its followers show. It refuses until it has
-	// stalled, which is when it hands over if it can. Without a successor it must go on serving readers.
-	if g := l.p.Group(); g.Stopped() != nil && !g.Stalled() {
-		return kerr.NotLeaderForPartition
-	}
 	return nil
 }
 

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -190,12 +189,7 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	if err := <-result; err != nil {
 		t.Error(err)
 	}
-
-	// A replica that applies no more entries may lack what its followers show.
-	before := localPartition{p: p}.Confirm()
-	p.Group().Stop(io.EOF)
-	if after := (localPartition{p: p}).Confirm(); before != nil || after == nil {
-		t.Errorf("the leader's confirmation is %v before its stop, and %v after it", before, after)
+	if err := (localPartition{p: p}).Confirm(); err != nil {
+		t.Errorf("the leader does not confirm its term: %v", err)
 	}
-	testwait.True(t, "a leader without a successor to confirm again", func() bool { return localPartition{p: p}.Confirm() == nil })
 }

@@ -169,10 +169,11 @@ func (r *Manager) assignedHere(g cluster.RaftGroup) (replica uint64, needed, rem
 }
 
 // closeHalted closes the replicas that have stopped by themselves. They are opened again after
-// stepRetry, or at once if they have to recover from a rollback.
+// stepRetry, or at once if they have to recover from a rollback, or have waited already.
 func (r *Manager) closeHalted(add addStep) {
 	for _, o := range r.Replicas() {
-		if err := o.Group().Halted(); errors.Is(err, replication.ErrRolledBack) {
+		err := o.Group().Halted()
+		if errors.Is(err, replication.ErrRolledBack) || errors.Is(err, replication.ErrStopped) {
 			add(o.RaftGroup, func() error {
 				defer r.rescan()
 				return r.closeReplica(o.ID)

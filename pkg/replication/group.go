@@ -30,7 +30,7 @@ type GroupConfig struct {
 	// OnStatus is told each change of leadership as this replica sees it, one
 	// call at a time. It must not block.
 	OnStatus func(Status)
-	// OnHalt is told that the replica has closed itself, see Group.Halted. It must not
+	// OnHalt is told that the replica must be opened again, see Group.Halted. It must not
 	// block.
 	OnHalt func()
 	// Membership connects targets with the group's replicated state; nil if the
@@ -118,7 +118,7 @@ type Group struct {
 
 	snapshotAt atomic.Int64 // credits.written at the last snapshot; with StoreBoltDB only
 
-	halted    atomic.Pointer[error] // why it has closed itself
+	halted    atomic.Pointer[error] // see Halted
 	life      context.Context       // until Close
 	cancel    context.CancelFunc
 	done      chan struct{}

@@ -1,11 +1,14 @@
 package replication
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // A leader is judged by whether its entries make progress, not by whether its node answers
@@ -103,8 +106,8 @@ func (h *Host) checkProgress(g *Group, now time.Time) {
 	switch waited := w.waited.Round(time.Millisecond); {
 	case len(successors) == 0:
 	case applying != 0 || stopped:
-		// The log works, so a transfer does. It fails if the others are no better off, and
-		// this replica then goes on serving reads.
+		// The log works, so a transfer does. It fails if the others are no better off. Unless
+		// it has stopped, this replica then goes on serving reads.
 		to := successors[w.tries%len(successors)]
 		g.alter(func() {
 			if g.Transfer(to) == nil {
@@ -211,13 +214,30 @@ func (g *Group) admits(cmd any) bool {
 	return true
 }
 
+// ErrStopped is what Group.Halted returns once a replica has been stopped for StoppedRetry.
+var ErrStopped = errors.New("the replica has stopped applying entries")
+
+// StoppedRetry is how long after Group.Stop the owner is asked to open the replica again.
+const StoppedRetry = 20 * time.Second
+
 // Stop says that the state machine applies nothing more until the replica is opened again.
 // The replica then takes no entries, since it could never release them from the log that it
-// shares with others. It still votes, and leads only while nobody else can.
+// shares with others. It still votes, and leads only while nobody else can. After StoppedRetry
+// it calls OnHalt, because the cause may have ended.
 func (g *Group) Stop(cause error) {
-	if g.stopped.CompareAndSwap(nil, &cause) && g.life.Err() == nil {
-		g.park(true)
+	if !g.stopped.CompareAndSwap(nil, &cause) || g.life.Err() != nil {
+		return
 	}
+	g.park(true)
+	g.host.spawn(func() {
+		if pace.Sleep(g.life, StoppedRetry) != nil {
+			return
+		}
+		g.halted.CompareAndSwap(nil, &ErrStopped)
+		if g.cfg.OnHalt != nil {
+			g.cfg.OnHalt()
+		}
+	})
 }
 
 // Stopped returns what Stop was given, or nil.

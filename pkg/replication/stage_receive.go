@@ -136,7 +136,7 @@ func (g *Group) halt(err error) {
 	})
 }
 
-// Halted returns why the replica has closed itself, or nil. Its owner closes it too, and
+// Halted returns why the replica cannot continue, or nil. Its owner closes it, and
 // opens it again.
 func (g *Group) Halted() error {
 	if err := g.halted.Load(); err != nil {

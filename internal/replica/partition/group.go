@@ -28,6 +28,7 @@ type group struct {
 
 	raft          atomic.Pointer[replication.Group] // nil until open has joined the raft group
 	commitsSlowly atomic.Bool                       // see answerRepeats
+	failed        atomic.Bool                       // see fail
 
 	// entriesAfter is replication.Group.EntriesAfter.
 	entriesAfter func(index uint64, limit int) ([]*raft.Log, bool)
@@ -176,17 +177,24 @@ func (g *group) beginEpoch(ctx context.Context, term uint64) bool {
 }
 
 // fail stops the whole replica after an entry could not be applied, because skipping the entry
-// would leave a hole. It returns the error for this entry and all later ones.
+// would leave a hole. The replica then serves nothing, since the others may show later offsets.
+// It returns the error for this entry and all later ones.
 func (g *group) fail(l *raft.Log, cause error) error {
 	cause = fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, cause)
 	broken := fmt.Errorf("%w: %w", ErrStorage, cause)
 	if errors.Is(cause, seglog.ErrClosed) {
 		return broken // the replica is being closed
 	}
+	g.failed.Store(true)
+	for _, p := range g.machine.Partitions() {
+		p.mu.Lock()
+		p.leadingLocked()
+		p.mu.Unlock()
+	}
 	if opened := g.opened(); opened != nil {
 		opened.Stop(broken)
 	}
-	g.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", cause)
+	g.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause; the log is intact, and the replica tries again by itself", "err", cause)
 	return broken
 }
 

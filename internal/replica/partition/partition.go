@@ -182,11 +182,17 @@ func (p *Partition) publish() {
 
 // leadingLocked derives whether this replica may serve.
 func (p *Partition) leadingLocked() {
-	leading := !p.closed && p.status.Leading && uint64(p.offsets.Epoch) == p.status.Term && p.log != nil && !p.Sealed()
+	inOwnTerm := p.status.Leading && uint64(p.offsets.Epoch) == p.status.Term
+	leading := inOwnTerm && p.readableLocked()
 	if leading != p.leading {
 		p.leading = leading
 		p.wakeLocked()
 	}
+}
+
+// readableLocked reports whether the replica's state may be shown to clients, by a leader or a follower.
+func (p *Partition) readableLocked() bool {
+	return !p.closed && p.log != nil && !p.Sealed() && !p.group.failed.Load()
 }
 
 // Size returns how many bytes the segments hold.

@@ -44,7 +44,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	log, o, index, serves := p.log, p.offsets, p.aborted, p.leading
 	start, localStart, life := p.tiers.Start, p.tiers.Local, p.life.Load()
 	if f.Follower {
-		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0 && !p.Sealed()
+		serves = !p.status.Leading && p.status.Leader != 0 && p.readableLocked()
 	}
 	p.mu.Unlock()
 	got.Offsets = o

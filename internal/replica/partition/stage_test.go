@@ -261,8 +261,7 @@ func TestInstalledStagingStays(t *testing.T) {
 	}
 }
 
-// TestFailureTellsTheRemedy: only a failed apply advises a restart. After a failed install, the node
-// reopens the replica itself.
+// TestFailureTellsTheRemedy: a failed apply is logged here, and a failed install by the node.
 func TestFailureTellsTheRemedy(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -283,7 +282,7 @@ func TestFailureTellsTheRemedy(t *testing.T) {
 		t.Errorf("%v; told:\n%s", err, &told)
 	}
 	solo(leader).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: []byte("of a later version")}})
-	if !strings.Contains(told.String(), "restart the node") {
+	if !strings.Contains(told.String(), "tries again by itself") {
 		t.Errorf("after an entry that can't be applied:\n%s", &told)
 	}
 }
