@@ -111,7 +111,7 @@ func TestMovePausesWithoutEtcd(t *testing.T) {
 	to := 1 + 2 + 3 + 4 - nodes[0] - nodes[1] - nodes[2]
 	disk := u.disks[to-1]
 	empty := disk.Used()
-	u.putKey("ops/m", fmt.Sprintf(`{"kind":"move","topic":"events","replicas":[%d,%d,%d]}`, nodes[0], nodes[1], to))
+	u.putKey("ops/m", fmt.Sprintf(`{"kind":"move","topic":"events","partition":0,"replicas":[%d,%d,%d]}`, nodes[0], nodes[1], to))
 	testwait.True(t, "a third of the records", func() bool { return disk.Used() > empty+records*1000/3 })
 
 	u.Etcd.Cut()
