@@ -130,6 +130,7 @@ func remove(w *world) {
 	for _, g := range w.shards {
 		if w.view.IsDeleted(g.ID) && !w.view.IsInvalid(g.ID) {
 			w.changes = append(w.changes, g.change(cluster.RemoveShard, "it was retired"))
+			w.pending = true // it still counts in the nodes' totals
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *spreader) relocate(g *raftGroup, some []*partition, nodes []*node, e ef
 	}
 	// What has to wait keeps its turn. The counts lack the moves of shards that were just split off, until those settle.
 	moveWaits := whole && copies > s.budget
-	splitWaits := !whole && slices.ContainsFunc(s.shards, (*raftGroup).isStarting)
+	splitWaits := !whole && slices.ContainsFunc(s.shards, s.isStarting)
 	if moveWaits || splitWaits {
 		s.budget = 0
 		return false
@@ -147,8 +147,13 @@ func (s *spreader) relocate(g *raftGroup, some []*partition, nodes []*node, e ef
 	return true
 }
 
-// isStarting reports whether a raft group has a leader that has not yet confirmed its first placement.
-func (g *raftGroup) isStarting() bool { return g.leader != nil && !g.settled() && len(g.Former) == 0 }
+// isStarting reports whether a new shard cannot be moved yet, but probably soon.
+func (w *world) isStarting(g *raftGroup) bool {
+	if len(g.Former) > 0 || w.whole(g) {
+		return false
+	}
+	return w.facts.Young[g.ID.Shard()] || g.leader != nil && !g.settled()
+}
 
 // spreadSolos spreads the replicas of partitions with their own raft groups.
 func (s *spreader) spreadSolos() {
@@ -164,6 +169,9 @@ func (s *spreader) spreadShards() {
 		return
 	}
 	for _, t := range s.skewed {
+		if !s.may(byMove) {
+			return
+		}
 		groups, _ := s.groupsOf(t.name)
 		s.spreadReplicas(t, groups, byMove)
 		s.spreadReplicas(t, groups, bySplit)

@@ -7,13 +7,14 @@ import (
 
 // spreadLeaders spreads the preferred leaders of each topic with records, and then those of all shards' partitions.
 func (s *spreader) spreadLeaders() {
+	// A split ends the plan: a later topic could not move the shards that it has split off, and would split again.
 	for _, t := range s.skewed {
-		if t.leadersOff > 0 && s.may(bySplit) {
+		if t.leadersOff > 0 && s.may(byMove) {
 			groups, _ := s.groupsOf(t.name)
 			s.spreadLeadersOf(t, s.of(t).leaders, groups)
 		}
 	}
-	if s.shared.deviation() > s.shared.slack {
+	if s.shared.deviation() > s.shared.slack && s.may(byMove) {
 		s.spreadLeadersOf(nil, s.shared, s.shards)
 	}
 }
