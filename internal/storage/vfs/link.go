@@ -44,7 +44,7 @@ func (f *Fail) Link(oldName, newName string) error {
 	return Link(f.base, oldName, newName)
 }
 
-// Link implements the function Link. Used counts the file once for each name.
+// Link implements the function Link. Used counts the file once, until its last name is removed.
 func (m *Mem) Link(oldName, newName string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,7 +52,8 @@ func (m *Mem) Link(oldName, newName string) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := node.(*memInode); !ok {
+	inode, ok := node.(*memInode)
+	if !ok {
 		return &fs.PathError{Op: "link", Path: oldName, Err: fs.ErrNotExist}
 	}
 	dir, base, taken, err := m.lookup("link", newName)
@@ -62,7 +63,7 @@ func (m *Mem) Link(oldName, newName string) error {
 	if taken != nil {
 		return &fs.PathError{Op: "link", Path: newName, Err: fs.ErrExist}
 	}
-	m.used += node.size()
+	inode.links++
 	dir.change(memChange{name: base, node: node})
 	return nil
 }

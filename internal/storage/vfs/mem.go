@@ -108,7 +108,7 @@ func (m *Mem) Crash(r *rand.Rand) {
 		survive = []float64{0, 0.1, 0.5, 0.9, 1}[r.IntN(5)]
 	}
 	m.root.crash(r, survive)
-	m.used = m.root.size()
+	m.used = m.root.countLinks(map[*memInode]bool{})
 }
 
 // Image returns what a power loss now would leave, as Crash does, on a disk of its own.
@@ -208,7 +208,7 @@ func (m *Mem) Create(name string) (File, error) {
 	if m.outOfInodesLocked() {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
 	}
-	inode := &memInode{modified: time.Now()}
+	inode := &memInode{modified: time.Now(), links: 1}
 	dir.change(memChange{name: base, node: inode})
 	return &memFile{m: m, inode: inode, name: name, life: m.life, write: true}, nil
 }
@@ -227,7 +227,7 @@ func (m *Mem) Remove(name string) error {
 	if d, ok := node.(*memDir); ok && len(d.names) > 0 {
 		return &fs.PathError{Op: "remove", Path: name, Err: syscall.ENOTEMPTY}
 	}
-	m.used -= node.size()
+	m.used -= node.unlink()
 	dir.change(memChange{name: base})
 	return nil
 }
@@ -246,7 +246,7 @@ func (m *Mem) RemoveAll(name string) error {
 	if dir == nil {
 		return &fs.PathError{Op: "removeall", Path: name, Err: fs.ErrInvalid}
 	}
-	m.used -= node.size()
+	m.used -= node.unlink()
 	dir.change(memChange{name: base})
 	return nil
 }
@@ -273,7 +273,7 @@ func (m *Mem) Rename(oldName, newName string) error {
 		return nil
 	}
 	if replaced != nil {
-		m.used -= replaced.size()
+		m.used -= replaced.unlink()
 	}
 	if from == to {
 		from.change(memChange{name: newBase, node: node}, memChange{name: oldBase})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 func must(t testing.TB, err error) {
@@ -261,5 +262,16 @@ func TestSyncAfterFailedSync(t *testing.T) {
 		if now, left := content(t, m, "f"), content(t, m.Image(nil), "f"); string(now) != "new" || string(left) != want {
 			t.Fatalf("written again: %t; it has %q, and %q after a power loss", again, now, left)
 		}
+	}
+}
+
+func TestMemCountsLinkedFileOnce(t *testing.T) {
+	mem := vfs.NewMem()
+	f := create(t, mem, "a", []byte{1, 2, 3})
+	expect.NoError(t, f.Sync(), f.Close(), mem.MkdirAll("dir"), mem.Link("a", "b"), mem.Link("a", "dir/c"), mem.SyncDir("dir"), mem.SyncDir("."))
+	for _, disk := range []*vfs.Mem{mem.Image(nil), mem} {
+		expect.That(disk.Used()).Is(t, 3)
+		expect.That(disk.Remove("a"), disk.RemoveAll("dir"), disk.Used()).Is(t, nil, nil, 3)
+		expect.That(disk.Remove("b"), disk.Used()).Is(t, nil, 0)
 	}
 }

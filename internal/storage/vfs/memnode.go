@@ -12,7 +12,8 @@ import (
 // crash.
 type memNode interface {
 	crash(r *rand.Rand, survive float64)
-	size() int64
+	// unlink takes one name from each file in the node, and returns the lengths of those that had no other.
+	unlink() int64
 }
 
 // memChange is one un-synced change of a directory; a nil node is a removal.
@@ -79,9 +80,27 @@ func (d *memDir) crash(r *rand.Rand, survive float64) {
 	}
 }
 
-func (d *memDir) size() (sum int64) {
+func (d *memDir) unlink() (sum int64) {
 	for _, n := range d.names {
-		sum += n.size()
+		sum += n.unlink()
+	}
+	return sum
+}
+
+// countLinks sets the links of all files below d, and returns the sum of their lengths. seen has those so far.
+func (d *memDir) countLinks(seen map[*memInode]bool) (sum int64) {
+	for _, n := range d.names {
+		switch n := n.(type) {
+		case *memDir:
+			sum += n.countLinks(seen)
+		case *memInode:
+			if !seen[n] {
+				seen[n] = true
+				n.links = 0
+				sum += n.size()
+			}
+			n.links++
+		}
 	}
 	return sum
 }
@@ -119,9 +138,18 @@ type memInode struct {
 	old         map[int64][]byte // durable bytes of the sectors written since the last sync
 	lost        map[int64][]byte // the same of those whose sync has failed: a later one passes them over
 	modified    time.Time
+	links       int // its names
 }
 
 func (n *memInode) size() int64 { return int64(len(n.data)) }
+
+func (n *memInode) unlink() int64 {
+	n.links--
+	if n.links > 0 {
+		return 0
+	}
+	return n.size()
+}
 
 // touch keeps the durable bytes of the sectors of [from, to) before they change.
 func (n *memInode) touch(from, to int64) {

@@ -87,7 +87,7 @@ func TestMemRefusals(t *testing.T) {
 	expect.That(mem.Remove("/"), mem.RemoveAll("/"), mem.Rename("/", "g"), mem.Rename("f", "/"), mem.MkdirAll(".")).Is(t, fs.ErrNotExist, fs.ErrInvalid, fs.ErrNotExist, fs.ErrInvalid, nil)
 	expect.That(mem.List("/")).Is(t, "[f]", nil)
 	expect.That(mem.Free(".")).Is(t, 1<<40, nil)
-	expect.That(errOf(vfs.ReadFile(mem, "f", 3)), errOf(vfs.ReadFile(mem, "f", 2)), mem.Link("f", "g"), mem.Used()).Is(t, nil, expect.Error, nil, 6)
+	expect.That(errOf(vfs.ReadFile(mem, "f", 3)), errOf(vfs.ReadFile(mem, "f", 2)), mem.Link("f", "g"), mem.Used()).Is(t, nil, expect.Error, nil, 3)
 	mem.SetCapacity(1)
 	expect.That(f.Truncate(3), f.Truncate(2), f.Truncate(3)).Is(t, nil, nil, syscall.ENOSPC)
 	mem.ArmCrash(1)
