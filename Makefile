@@ -203,8 +203,8 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 	cd test/clients && go test -count=1 -parallel 8 -timeout 20m -v -run '^TestRecord$$' . -record
 
 .PHONY: simulate
-simulate: ## a cluster with its operator, then two that switch, in simulated time; RAFTSMAN_HOURS=20 of each, from RAFTSMAN_SEED=1 on
-	for kind in $(or $(RAFTSMAN_SWITCH),0 1); do RAFTSMAN_SWITCH=$$kind $(SIMULATION) -run '^TestSimulation$$' $(ARGS) || exit; done
+simulate: ## a cluster under faults, two that switch, and one with full disks, in simulated time; RAFTSMAN_HOURS=20 of each, from RAFTSMAN_SEED=1 on
+	for kind in $(or $(RAFTSMAN_KIND),faults switches crowded); do RAFTSMAN_KIND=$$kind $(SIMULATION) -run '^TestSimulation$$' $(ARGS) || exit; done
 
 .PHONY: sweep
 sweep: ## give one node each fault that its seams generate, in simulated time; FAULTS='^file:segment:' for some

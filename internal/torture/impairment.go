@@ -28,6 +28,21 @@ type ImpairableSite interface {
 	StallSource(rnd *rand.Rand) (end func())
 }
 
+// CrowdedSite is a Site whose disks are small, and of unequal sizes.
+type CrowdedSite interface {
+	// Space measures a node's disk.
+	Space(Node) Space
+	// SetBallast sets how much of a node's disk other programs use.
+	SetBallast(n Node, bytes int64)
+}
+
+// Space is the state of a disk, in bytes.
+type Space struct {
+	Size, Free int64
+	MinFree    int64 // the node's --min-free-disk
+	LogGrowth  int64 // until the write-ahead log is at its limit
+}
+
 // An Impairment is a lasting fault, with the truth by which the cluster's reports are judged.
 type Impairment struct {
 	Name string

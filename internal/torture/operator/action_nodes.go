@@ -34,11 +34,17 @@ func (o *operator) addNode(ctx context.Context) error {
 
 // startNode starts a node in an old or a new rack, and waits until it is ready.
 func (o *operator) startNode(ctx context.Context, maxReplicas int) error {
-	n, err := o.Add(fmt.Sprint("r", 1+o.rnd.IntN(maxNodes)), maxReplicas)
+	n, err := o.Add(o.randomRack(), maxReplicas)
 	if err != nil {
 		return err
 	}
 	o.limited[n.ID()] = maxReplicas > 0
+	return o.awaitReady(ctx, n)
+}
+
+func (o *operator) randomRack() string { return fmt.Sprint("r", 1+o.rnd.IntN(maxNodes)) }
+
+func (o *operator) awaitReady(ctx context.Context, n torture.Node) error {
 	return o.await(ctx, func(ctx context.Context) error {
 		var nodes []health.Node
 		if err := o.Get(ctx, n, "/nodes", &nodes); err != nil {

@@ -32,6 +32,30 @@
 // Between rounds, trials check that no command loses what it has not named (drill_losses.go). The clusters have
 // different defaults and overrides for that.
 //
+// # Crowded disks
+//
+// On a [torture.CrowdedSite], a procedure writes about 30 MiB for each of four to seven nodes, and adds ballast until
+// each disk is 50 to 85% full. A node then dies, is decommissioned, or joins with a disk that is as full. Producers write
+// during and after the moves, and a node may restart in between. Finally a new node or the removal of the ballast
+// must let every repair finish (crowd.go).
+//
+// Any repair takes space, so producers without a bound are stopped sooner with it than without it. Moves therefore
+// promise room only for these writes (crowd_writes.go):
+//
+//   - A partition without a limit grows by a fifth.
+//   - A partition with retention.bytes grows to that size, if a majority of its nodes could hold that growth of all
+//     their partitions. Otherwise its disks would stop it first, and it counts as one without a limit.
+//   - Each record would fit on all running nodes that had its partition before the event, if nothing had moved.
+//     The operator computes that from the disks' true free space and its ledger, with the write-ahead log at its limit.
+//
+// Each such record must be acknowledged within a minute. No disk may be seen below --min-free-disk unless it could have
+// got there without moves. Nothing is promised for further writes, for a retention by time, or for space that other
+// programs take in the 20 s before the event or after it.
+//
+// Refusing every move would keep that promise, so repairs are judged too (crowd_repairs.go). A replica must be rebuilt
+// if some node would keep a fifth of its disk above --min-free-disk, with all limited partitions at their limits. For
+// the others, health and a decommission must say how much space is missing. No check uses the controller's figures.
+//
 // # Inspections
 //
 // An inspection follows the remedies that each node's health prints, and then writes to and reads back
@@ -41,7 +65,7 @@
 //
 // # Only in the simulation
 //
-// Drills and the following need the build tag simulation, and are not in the binary.
+// Drills, crowded disks and the following need the build tag simulation, and are not in the binary.
 //
 //   - Two topics have a retention of four minutes, which is judged by the true time (expiry.go).
 //     deletionProcedures lose objects, start a clone and overtake a backup.

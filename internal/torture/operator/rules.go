@@ -34,6 +34,12 @@ const (
 	leasesStay rule = "lease-lost"
 	// A node's own writes never use up its disk.
 	spaceIsKept rule = "disk-exhausted"
+	// A write that is promised room, and would succeed without the cluster's own moves, succeeds with them.
+	movesLeaveRoom rule = "moves-took-room"
+	// A lost or decommissioned replica is rebuilt if a node clearly has room for it.
+	whatFitsIsRepaired rule = "not-repaired"
+	// While replicas wait for space, health says how much is missing.
+	shortageIsTold rule = "shortage-untold"
 	// After any operation every partition takes and serves records, not only those that it named.
 	partitionsWork rule = "partition-harmed"
 	// An operation ends, or says what it waits for.
@@ -125,11 +131,15 @@ func (o *operator) findRunning(ctx context.Context, since time.Time) (err error)
 		if op.State.Final() {
 			continue
 		}
-		err = errors.Join(err, fmt.Errorf("%s is %s, with the reason %q", health.Title(op.Op), op.State, op.Reason))
+		err = errors.Join(err, errors.New(describeOperation(op)))
 		if op.Reason != "" && !op.Cancel && op.Kind != cluster.OpMerge && time.Since(since) > o.Timeout/2 {
 			o.Record("cancel-waiting-"+string(op.Kind), "", nil)
 			err = errors.Join(err, o.command(ctx, "ops cancel %s", op.ID))
 		}
 	}
 	return err
+}
+
+func describeOperation(op httpapi.Operation) string {
+	return fmt.Sprintf("%s is %s, with the reason %q", health.Title(op.Op), op.State, op.Reason)
 }

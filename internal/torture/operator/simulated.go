@@ -23,6 +23,7 @@ var deletionProcedures = []action{
 // simulated is the state of the actions that only the simulation's sites support. Each field may be nil.
 type simulated struct {
 	impairable torture.ImpairableSite
+	crowded    torture.CrowdedSite
 	clones     torture.CloneSite
 	expiry     *expiry
 	sources    torture.MirrorSite
@@ -38,6 +39,10 @@ func (o *operator) addSimulatedActions() {
 	}
 	if o.impairable, _ = o.Site.(torture.ImpairableSite); o.impairable != nil {
 		o.procedures = slices.Concat(o.procedures, impairmentProcedures(o.impairable))
+	}
+	o.crowded, _ = o.Site.(torture.CrowdedSite)
+	if o.crowded != nil {
+		o.procedures = slices.Concat(o.procedures, crowdedProcedures)
 	}
 }
 

@@ -56,6 +56,8 @@ type cluster struct {
 	last simnet.Host        // of the newest node
 	base simnet.Host        // a node's host is its id plus this
 
+	diskSize func() int64 // of each new node; nil: disks have no limit
+
 	census census // the operations that its nodes have performed
 
 	store  *torture.Store // may be nil
@@ -86,6 +88,8 @@ type member struct {
 	walDir      string
 	rack        string
 	maxReplicas int
+	size        int64 // of its disk; 0: no limit
+	ballast     int64 // the part of size that other programs use
 }
 
 type running struct {
@@ -122,6 +126,16 @@ func (m *member) onDisk(op vfs.Op, name string) error {
 	return m.passFile(op, name)
 }
 
+// mount returns the file system for a start of the node.
+func (m *member) mount() vfs.FS {
+	fsys := vfs.NewFailAll(m.drive.Wrap(m.disk), m.onDisk)
+	if m.size == 0 {
+		return fsys
+	}
+	m.disk.SetCapacity(m.size - m.ballast) // what a power loss has left has none
+	return sizedFS{Fail: fsys, size: m.size}
+}
+
 func (m *member) start() error {
 	if _, err := m.disk.Stat(dataDir); errors.Is(err, fs.ErrNotExist) {
 		// The manual says to empty both directories or neither.
@@ -138,7 +152,7 @@ func (m *member) start() error {
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: minFreeDisk,
 		MemoryLimit:  8 << 30, // the default depends on the machine
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
-		FS:       vfs.NewFailAll(m.drive.Wrap(m.disk), m.onDisk),
+		FS:       m.mount(),
 		Dial:     m.dial,
 		DialHTTP: m.dial,
 		Listen:   m.c.net.Listen,

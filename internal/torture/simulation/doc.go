@@ -20,14 +20,17 @@
 //	RAFTSMAN_NODES, RAFTSMAN_FAULTS   They override the seed's choice.
 //	RAFTSMAN_STRETCH                  It multiplies torture's pauses, by default by 20.
 //	RAFTSMAN_OPERATOR                 0 omits the operator.
-//	RAFTSMAN_SWITCH                   1 runs only switches, and 0 none.
+//	RAFTSMAN_KIND                     faults, switches or crowded runs only that kind.
 //
 // An hour with two clusters has about 33 switches, 140 faults and 27 trials of commands that can lose something. It
 // takes about three minutes on a busy two-core virtual machine.
 //
+// A crowded run has disks of 128 to 256 MiB and one etcd member. Seeds 1 to 4 start with four to seven nodes, and so on.
+// Its only faults are the operator's procedures for such disks. Package operator says what they check.
+//
 // Seeds 1 to 10 execute 78% of the statements in the default packages of make mutants, as measured by
 //
-//	RAFTSMAN_SWITCH=0 make simulate ARGS='-coverpkg=PACKAGES -coverprofile=FILE'
+//	RAFTSMAN_KIND=faults make simulate ARGS='-coverpkg=PACKAGES -coverprofile=FILE'
 //
 // # Generated faults
 //
@@ -73,5 +76,6 @@
 //   - With one cluster, the simulation judges health reports only during impairments and full disks, which overlap no
 //     other fault.
 //   - Generated faults do not reach the files of the embedded etcd or the audit log, or direct I/O.
+//   - Crowded runs have no tiered or compacted bulk, no retention by time, and no faults of the network.
 //   - With three nodes, no replica moves to another node.
 package simulation

@@ -13,8 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/raftsman/raftsman/internal/cli"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/simnet"
@@ -23,9 +21,6 @@ import (
 	"github.com/raftsman/raftsman/internal/torture/operator"
 	"github.com/raftsman/raftsman/pkg/node"
 )
-
-// drillVariable is 1 for a drill in place of a schedule.
-const drillVariable = "RAFTSMAN_SWITCH"
 
 // drill is schedule for two clusters that exchange their roles. They have the same name and node ids, and
 // share only the network.
@@ -71,9 +66,8 @@ func (c *cluster) startSite(v variant) error {
 	c.tune = func(cfg *node.Config) {
 		v.apply(cfg)
 		cfg.ObjectStore = objects
-		// Six nodes cost enough without gateways, the console's history of metrics, and constant maintenance.
-		cfg.KafkaGatewayAddr, cfg.Registerer = "", struct{ prometheus.Registerer }{cfg.Registerer}
-		cfg.Groups.TopicPartitions, cfg.UpkeepInterval, cfg.ScrubPause = 2, 0, 0
+		cfg.ScrubPause = 0
+		economize(cfg)
 	}
 	for i := 0; i < 3 && err == nil; i++ {
 		_, err = c.Add(fmt.Sprint("r", i+1), 0)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -54,11 +55,26 @@ func TestMirroring(t *testing.T) {
 
 // TestSwitching switches between two clusters under faults.
 func TestSwitching(t *testing.T) {
-	t.Setenv(drillVariable, "1")
+	t.Setenv(kindVariable, "switches")
 	report := one(t, testseed.For(t), 5*time.Minute)
 	for _, step := range []string{"inspections", "commits of readers", "commits of queue", "commits of transactor-1", "commits of transactor-2"} {
 		if report != nil && report.Steps[step] == 0 {
 			t.Errorf("the run has no %s: %v", step, report.Steps)
 		}
+	}
+}
+
+// TestCrowded loses one of four nodes whose disks are mostly full, and replays that.
+func TestCrowded(t *testing.T) {
+	t.Setenv(kindVariable, "crowded")
+	t.Setenv("RAFTSMAN_NODES", "4")
+	t.Setenv("RAFTSMAN_FAULTS", "crowded-death")
+	run := one
+	if simtest.Available() {
+		run = replay
+	}
+	report := run(t, testseed.For(t), time.Minute)
+	if report != nil && report.Steps["crowded-death"] == 0 {
+		t.Errorf("the operator did %v", report.Steps)
 	}
 }

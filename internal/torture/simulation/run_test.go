@@ -73,9 +73,9 @@ func TestSchedule(t *testing.T) {
 	}
 	seed, length, dir := testseed.For(t), wantedLength(t), t.TempDir()
 	t.Logf("%+v", newVariant(seed))
-	run := schedule
-	if os.Getenv(drillVariable) == "1" {
-		run = drill
+	run := kinds[os.Getenv(kindVariable)]
+	if run == nil {
+		t.Fatalf("%s=%s: use faults, switches or crowded", kindVariable, os.Getenv(kindVariable))
 	}
 	inSimulatedTime(t, func(t *testing.T) {
 		report, err := run(t.Context(), seed, length, dir, filepath.Join(results, historyFile))
@@ -151,20 +151,25 @@ func one(t *testing.T, seed uint64, length time.Duration) *check.Report {
 	return o.report
 }
 
-// TestReplay runs each schedule twice at once. The second run logs everything, and collects garbage more often.
 func TestReplay(t *testing.T) {
 	if !simtest.Available() {
 		t.Skip("needs the overlay of internal/testkit/simgo")
 	}
 	for seed, length := range schedules(t) {
-		second := make(chan outcome)
-		go func() { second <- runSchedule(t, seed, length, io.Discard, "RAFTSMAN_TEST_LOG=debug", "GOGC=120") }()
-		a, b := runSchedule(t, seed, length, logOutput()), <-second
-		fmt.Printf("%x  seed %d, first run\n%x  seed %d, second run\n", a.sum, seed, b.sum, seed)
-		if a.sum != b.sum {
-			t.Errorf("seed %d does not replay: diff %s %s", seed, a.history, b.history)
-		}
+		replay(t, seed, length)
 	}
+}
+
+// replay is one, but runs the schedule twice at once. The second run logs everything, and collects garbage more often.
+func replay(t *testing.T, seed uint64, length time.Duration) *check.Report {
+	second := make(chan outcome)
+	go func() { second <- runSchedule(t, seed, length, io.Discard, "RAFTSMAN_TEST_LOG=debug", "GOGC=120") }()
+	a, b := runSchedule(t, seed, length, logOutput()), <-second
+	fmt.Printf("%x  seed %d, first run\n%x  seed %d, second run\n", a.sum, seed, b.sum, seed)
+	if a.sum != b.sum {
+		t.Errorf("seed %d does not replay: diff %s %s", seed, a.history, b.history)
+	}
+	return a.report
 }
 
 // schedules yields a seed and a length for each hour of RAFTSMAN_HOURS, until the test fails.

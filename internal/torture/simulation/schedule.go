@@ -34,6 +34,14 @@ const (
 	recovery   = 5 * time.Minute
 )
 
+// kindVariable names one of kinds. The default is schedule.
+const kindVariable = "RAFTSMAN_KIND"
+
+// A runner simulates one seed.
+type runner func(ctx context.Context, seed uint64, length time.Duration, dir, historyFile string) (*check.Report, error)
+
+var kinds = map[string]runner{"": schedule, "faults": schedule, "switches": drill, "crowded": crowded}
+
 // size is the number of nodes: RAFTSMAN_NODES, or three to five. Only where there are more
 // nodes than replicas can replicas move.
 func size(seed uint64) (int, error) { return setting("RAFTSMAN_NODES", 3+int(seed%3)) }
@@ -61,17 +69,16 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 	if err != nil {
 		return nil, err
 	}
-	stretch, err := stretch()
+	cfg, err := tortureConfig(seed, length, historyFile)
 	if err != nil {
 		return nil, err
 	}
 	var (
-		newOperator func(torture.Access) torture.Operator
-		store       *torture.Store
-		objects     objstore.Store
+		store   *torture.Store
+		objects objstore.Store
 	)
 	if os.Getenv("RAFTSMAN_OPERATOR") != "0" {
-		newOperator = operator.New
+		cfg.NewOperator = operator.New
 		if store, objects, err = torture.NewStore(vfs.NewMem(), "/store"); err != nil {
 			return nil, err
 		}
@@ -96,18 +103,24 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 			report.Steps["finished splits"], report.Steps["finished merges"] = splits, merges
 		}
 	}()
-	return torture.Run(ctx, torture.Config{
+	return torture.Run(ctx, cfg, c.target())
+}
+
+// tortureConfig has no operator.
+func tortureConfig(seed uint64, length time.Duration, historyFile string) (torture.Config, error) {
+	stretch, err := stretch()
+	return torture.Config{
 		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, Recovery: recovery,
 		Codecs:  []kgo.CompressionCodec{kgo.Lz4Compression()}, // franz-go closes zstd coders in finalizers, outside the synctest bubble
 		History: historyFile, Header: history.Header{Seed: seed, Command: command(seed, length), Program: "simulation"},
-		Nemesis: wanted(), Omit: v.omits, Logger: slog.New(slog.DiscardHandler), FailFast: true, NewOperator: newOperator,
-	}, c.target())
+		Nemesis: wanted(), Omit: newVariant(seed).omits, Logger: slog.New(slog.DiscardHandler), FailFast: true,
+	}, err
 }
 
 // command runs a schedule again.
 func command(seed uint64, length time.Duration) string {
 	var settings string
-	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS", "RAFTSMAN_OPERATOR", drillVariable} {
+	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS", "RAFTSMAN_OPERATOR", kindVariable} {
 		if v := os.Getenv(name); v != "" {
 			settings += name + "=" + v + " "
 		}
@@ -116,7 +129,7 @@ func command(seed uint64, length time.Duration) string {
 }
 
 // target is the cluster as torture sees it.
-func (c *cluster) target() torture.Target {
+func (c *cluster) target() *torture.Given {
 	return &torture.Given{
 		Brokers: c.brokers, Gateways: c.gateways, Size: len(c.nodes), Site: c,
 		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,

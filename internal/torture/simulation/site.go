@@ -31,6 +31,9 @@ func (c *cluster) Nodes() (all []torture.Node) {
 func (c *cluster) Add(rack string, maxReplicas int) (torture.Node, error) {
 	c.last++
 	m := &member{c: c, at: c.last, disk: vfs.NewMem(), rack: rack, maxReplicas: maxReplicas}
+	if c.diskSize != nil {
+		m.size = c.diskSize()
+	}
 	c.nodesMu.Lock()
 	c.nodes = append(c.nodes, m)
 	c.nodesMu.Unlock()

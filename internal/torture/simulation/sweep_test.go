@@ -131,7 +131,7 @@ func TestFault(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.store = store
-		target := c.target().(*torture.Given)
+		target := c.target()
 		target.Site = sweptSite{c, c.impairmentNamed(t, name)}
 		report, err := torture.RunOnce(t.Context(), torture.Config{
 			Seed: seed, Recovery: recovery, History: filepath.Join(dir, historyFile), Nemesis: []string{"impair-one"},

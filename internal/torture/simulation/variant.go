@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -64,6 +66,15 @@ func (v variant) apply(cfg *node.Config) {
 			*limit = 1 << 20 // the lowest value
 		}
 	}
+}
+
+// economize is for runs with many nodes, which cost enough without gateways, the console's history of metrics,
+// and constant maintenance.
+func economize(cfg *node.Config) {
+	cfg.KafkaGatewayAddr = ""
+	cfg.Registerer = struct{ prometheus.Registerer }{cfg.Registerer}
+	cfg.Groups.TopicPartitions = 2
+	cfg.UpkeepInterval = 0
 }
 
 // omits reports whether the run leaves out a kind of fault or action.
