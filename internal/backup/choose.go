@@ -170,7 +170,8 @@ func (w Wanted) vanished(newest *Manifest, older []*Manifest) map[string][]strin
 	for i, m := range older {
 		for _, t := range m.Topics {
 			wanted := m.ClusterID == newest.ClusterID && anySelects(w.Topics, t.Name)
-			if !wanted || judged[t.ID] || !t.hasRecords() {
+			routinelyTrimmed := strings.HasSuffix(t.Name, "-repartition") // by Kafka Streams
+			if !wanted || routinelyTrimmed || judged[t.ID] || !t.hasRecords() {
 				continue
 			}
 			judged[t.ID] = true

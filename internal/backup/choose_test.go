@@ -49,6 +49,7 @@ func TestDoubtsAboutTheNewestBackup(t *testing.T) {
 	f(all, "--id 1 has higher offsets of a, from before a deletion or a recovery", backup("2", "a b", emptiedA), full)
 
 	trimmedA := func(m *Manifest) { m.Topics[0].Partitions[0].Start = 10 }
+	f(all, "", backup("2", "a-repartition", trimmedA), backup("1", "a-repartition"))
 	shortenedA := func(m *Manifest) { m.Topics[0].Partitions[0].Start = 9 }
 	anotherA := func(m *Manifest) { m.Topics[0].ID = "another" }
 	onDay := func(day int) change {

@@ -18,14 +18,14 @@ import (
 	"github.com/raftsman/raftsman/internal/losses"
 )
 
-// LossError refuses a restore whose records the topics' settings would delete at once.
+// LossError refuses a restore whose records the topics' settings would delete at once, or sooner than a protected topic did.
 type LossError struct {
 	// Losses each name a topic, a count, a setting and the remedy.
 	Losses []string
 }
 
 func (e *LossError) Error() string {
-	return "no records were restored, because the cluster would delete some of them at once:\n  " +
+	return "no records were restored, because the cluster would delete some of them too soon:\n  " +
 		strings.Join(e.Losses, "\n  ") + "\nto restore anyway, give --accept-loss"
 }
 
@@ -37,6 +37,8 @@ type threat struct {
 	keeping string
 	// ordinary says that a recent backup loses only what its topic's own retention would have taken by now.
 	ordinary bool
+	// protects says that the topic is protected, and that the setting keeps less than it did.
+	protects bool
 }
 
 // threats compares a backed-up topic with the settings that will be in effect for it.
@@ -46,9 +48,9 @@ func threats(t Topic, settings losses.Settings, backupAge time.Duration) (all []
 	for _, l := range losses.Between(before, after) {
 		switch l.Setting {
 		case "cleanup.policy":
-			all = append(all, threat{setting: l.Setting, value: l.To, cut: l.Cut, keeping: l.From})
+			all = append(all, threat{setting: l.Setting, value: l.To, cut: l.Cut, keeping: l.From, protects: l.Protected})
 		case "retention.ms", "retention.bytes":
-			all = append(all, threat{setting: l.Setting, value: l.To, cut: l.Cut, keeping: "-1"})
+			all = append(all, threat{setting: l.Setting, value: l.To, cut: l.Cut, keeping: "-1", protects: l.Protected})
 		}
 	}
 	had := retentionMillis(t.settings())
@@ -123,8 +125,9 @@ func (r *restorer) refuseLosses(ctx context.Context, topics []chosen) error {
 		for i, threat := range e.threats {
 			lost := e.lost[i]
 			tolerated := threat.ordinary && lost < e.live
+			goesSooner := threat.protects && e.live > 0
 			switch {
-			case lost == 0:
+			case lost == 0 && !goesSooner:
 			case tolerated || r.opts.AcceptLoss:
 				r.opts.Note(r.describeLoss(t, threat, lost, e.live))
 			default:
@@ -140,6 +143,9 @@ func (r *restorer) refuseLosses(ctx context.Context, topics []chosen) error {
 
 func (r *restorer) describeLoss(t chosen, threat threat, lost, live int64) string {
 	value := config.Readable(threat.setting, threat.value)
+	if lost == 0 {
+		return fmt.Sprintf("topic %s is protected, but %s=%s keeps less than it had", t.into, threat.setting, value)
+	}
 	return fmt.Sprintf("topic %s loses up to about %d of %d records to %s=%s", t.into, lost, live, threat.setting, value)
 }
 

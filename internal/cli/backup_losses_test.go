@@ -27,4 +27,13 @@ func TestRestoreIsRefusedIfItsRecordsWouldNotStay(t *testing.T) {
 	expectLine(t, 0, "", "cluster config set log.retention.bytes=1 --accept-loss")
 	expectLine(t, exitcode.Refused, "", restoreAs+"new", "give --config retention.bytes=-1")
 	expectLine(t, 0, "", restoreAs+"new --accept-loss", "topic new loses")
+
+	expectLine(t, 0, "", "cluster config unset log.retention.bytes")
+	expectLine(t, 0, "", "topic create kept -c deletion.protection.enable=true")
+	expectLine(t, 0, "young\n", "produce kept")
+	dir = t.TempDir()
+	expectLine(t, 0, "", "backup create "+dir+" kept")
+	restoreAs = "backup restore " + dir + " --rename kept="
+	expectLine(t, exitcode.Refused, "", restoreAs+"brief --config retention.ms=1h", "topic brief is protected")
+	expectLine(t, 0, "", restoreAs+"same")
 }

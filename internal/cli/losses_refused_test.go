@@ -180,9 +180,11 @@ func TestProtectedTopicKeepsItsRecords(t *testing.T) {
 	expectLine(t, 0, "", "topic config get ledger retention.ms", "-1")
 
 	expectLine(t, 0, "", "topic config set empty retention.ms=1h")
+	expectLine(t, 0, "", "topic create unused -p 1 -c deletion.protection.enable=true")
 	expectLine(t, 0, "", "topic config set ledger max.message.bytes=2MiB")
 	const heirKeepsAWeek = "{cluster: {config: {log.retention.ms: 1d}}, topics: [{name: heir, config: {retention.ms: 7d, deletion.protection.enable: true}}]}"
 	expectLine(t, 0, heirKeepsAWeek, "apply -f -", "made 2 changes")
+	expectLine(t, 0, "", "topic config get unused retention.ms", "1d")
 	expectLine(t, 0, "", "topic config set ledger deletion.protection.enable=false")
 	kafkaRefuses(adm.AlterTopicConfigsState(t.Context(), []kadm.AlterConfig{{Name: "deletion.protection.enable", Value: new("true")}}, "ledger"))
 	expectLine(t, 0, "", "topic config set ledger retention.ms=30d")
