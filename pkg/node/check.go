@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
@@ -30,8 +32,11 @@ func Check(ctx context.Context, cfg Config, j Join) error {
 		return err
 	}
 	findsEtcd := e.Seeds != "" || e.Via != "" || e.Discover || e.Bootstrap
+	onlyCreates := e.Bootstrap && e.Seeds == "" && e.Via == "" && !e.Discover
 	switch {
 	case e.etcdGiven:
+	case record == nil && onlyCreates:
+		return e.refuseIfCalled()
 	case record != nil && !record.OwnEtcd:
 		c.Etcd.Endpoints = record.Endpoints
 	case record != nil || findsEtcd: // etcd is embedded, or not known yet
@@ -46,7 +51,11 @@ func Check(ctx context.Context, cfg Config, j Join) error {
 	if !c.needsClosedEtcd() || !etcdclient.Target(c.Etcd).UsesPorts() {
 		return nil
 	}
-	if err := c.readEtcd(ctx); err != nil {
+	err = c.readEtcd(ctx)
+	switch {
+	case errors.Is(err, rpctypes.ErrAuthFailed), errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty):
+		return fmt.Errorf("etcd refuses this node: %w; check --etcd-user or --etcd-cert, and that its role may read and write --etcd-prefix", err)
+	case err != nil:
 		return fmt.Errorf("%w: %w", ErrEtcdUnchecked, err)
 	}
 	return nil

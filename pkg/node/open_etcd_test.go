@@ -51,6 +51,9 @@ func TestSecuredNodeRefusesALoginThatEtcdIgnores(t *testing.T) {
 
 	etcd.Protect(t)
 	noError(t, node.Check(t.Context(), s.cfg, s.join))
+	mistyped := s.cfg
+	mistyped.Etcd.User = "root:wrong"
+	wantRefusal(t, node.Check(t.Context(), mistyped, s.join), "etcd refuses this node")
 	s.start()
 	s.clusterID()
 

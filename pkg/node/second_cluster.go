@@ -31,21 +31,31 @@ func (e *entry) refuseSecondCluster(ctx context.Context, host string) error {
 		return fmt.Errorf("a node at %s expects this one in its cluster, so this empty node creates no second cluster: "+
 			"name its surviving nodes in --seeds; for a new cluster, first stop the old nodes", caller)
 	}
-	marker := filepath.Join(e.cfg.DataDir, calledFile)
-	_, err := os.Stat(marker)
+	if err := e.refuseIfCalled(); err != nil {
+		return err
+	}
+	caller, err := e.awaitCaller(ctx, host)
+	if caller == "" {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(vfs.OS, e.calledPath(), []byte(caller+"\n")); err != nil {
+		return err
+	}
+	return e.refuseIfCalled()
+}
+
+func (e *entry) calledPath() string { return filepath.Join(e.cfg.DataDir, calledFile) }
+
+func (e *entry) refuseIfCalled() error {
+	_, err := os.Stat(e.calledPath())
 	if errors.Is(err, fs.ErrNotExist) {
-		var caller string
-		caller, err = e.awaitCaller(ctx, host)
-		if caller == "" {
-			return err
-		}
-		err = vfs.WriteFileAtomic(vfs.OS, marker, []byte(caller+"\n"))
+		return nil
 	}
 	if err != nil {
 		return err
 	}
 	return refusal("--bootstrap", true, "another node has expected this one in its cluster, so this empty node creates no second cluster: "+
-		"%s; for a new cluster, first stop the old nodes and delete %s", joinInstead, marker)
+		"%s; for a new cluster, first stop the old nodes and delete %s", joinInstead, e.calledPath())
 }
 
 // awaitCaller returns the host of a node that dials this one's peer port, or "".

@@ -41,6 +41,7 @@ func TestLeftoverBootstrapCreatesNoSecondCluster(t *testing.T) {
 	first.createsNoCluster("instead of --bootstrap")
 	second.stop()
 	first.createsNoCluster("instead of --bootstrap") // the calls also end with a decommission
+	wantRefusal(t, node.Check(t.Context(), first.cfg, first.join), "instead of --bootstrap")
 	noError(t, os.Remove(filepath.Join(first.cfg.DataDir, "cluster-exists")))
 	first.start()
 	if first.clusterID() == id {
