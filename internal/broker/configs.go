@@ -37,12 +37,18 @@ func (b *Broker) Defaults() kafka.Defaults {
 	return d
 }
 
-// topicEntries are all configurations of a topic with the given settings.
-func (b *Broker) topicEntries(v *cluster.View, set map[string]string) []config.Entry {
+// topicEntries are all configurations of a topic. A former default that it holds on to is shown as a default.
+func (b *Broker) topicEntries(v *cluster.View, t cluster.Topic) []config.Entry {
 	brokers := b.configs(v)
+	set := v.TopicConfig(t, b.Self)
 	entries := make([]config.Entry, 0, len(config.TopicNames()))
 	for _, name := range config.TopicNames() {
-		if e, _ := brokers.Topic(set, name); !e.Def.Hidden || e.Source == config.DynamicTopic {
+		e, _ := brokers.Topic(set, name)
+		if _, own := t.Config[name]; !own && e.Source == config.DynamicTopic {
+			e.Source = config.DynamicDefaultBroker
+			e.Synonyms[0].Source = e.Source
+		}
+		if !e.Def.Hidden || e.Source == config.DynamicTopic {
 			entries = append(entries, e.Normal())
 		}
 	}
@@ -57,7 +63,7 @@ func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error)
 		if !ok {
 			return nil, kerr.UnknownTopicOrPartition
 		}
-		return b.topicEntries(v, t.Config), nil
+		return b.topicEntries(v, t), nil
 	}
 	if r.Type == kafka.ConfigGroup {
 		return b.groupEntries(v, r.Name), nil
@@ -227,7 +233,22 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, check lo
 	}
 	rev, err := b.Store.EditBrokerConfig(ctx, node, alter)
 	b.Store.CatchUp(ctx, rev)
+	if err == nil {
+		b.forgetDefaults(ctx, check.emptyProtected())
+	}
 	return b.alterBrokerError(err)
+}
+
+// forgetDefaults lets protected topics follow the present defaults. One that cannot be written keeps more, which is safe.
+func (b *Broker) forgetDefaults(ctx context.Context, topics []cluster.TopicName) {
+	if len(topics) == 0 {
+		return
+	}
+	_, rev := b.Store.EditTopics(ctx, "alter topic", topics, func(_ int, t *cluster.Topic) error {
+		t.Inherited = nil
+		return nil
+	})
+	b.Store.CatchUp(ctx, rev)
 }
 
 // alterBrokerError is alterError with the code that Kafka has for a broker's invalid value.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -53,6 +54,19 @@ func (lc lossCheck) count(ctx context.Context, found []losses.Loss) {
 	}
 }
 
+// emptyProtected returns the protected topics that a change has been checked for, and that have no records.
+func (lc lossCheck) emptyProtected() (topics []cluster.TopicName) {
+	v := lc.b.Store.View()
+	for cut, count := range lc.counts {
+		empty := cut.Cut == losses.AllRecords && count == losses.Count{}
+		if empty && config.Protected(v.Topics.Get(cut.Topic).Config) {
+			topics = append(topics, cluster.TopicName{Name: cut.Topic})
+		}
+	}
+	slices.SortFunc(topics, func(a, b cluster.TopicName) int { return strings.Compare(a.Name, b.Name) })
+	return topics
+}
+
 // cutOf returns the records that a loss is about, if there are any.
 func cutOf(l losses.Loss) (cut TopicCut, deletes bool) {
 	switch {
@@ -95,9 +109,13 @@ func (lc lossCheck) state(v *cluster.View) losses.State {
 	return s
 }
 
-func settingsOf(t cluster.Topic) losses.Settings {
+func (lc lossCheck) settingsOf(v *cluster.View, t cluster.Topic) losses.Settings {
+	return withFactor(t, v.TopicConfig(t, lc.b.Self))
+}
+
+func withFactor(t cluster.Topic, set losses.Settings) losses.Settings {
 	all := losses.Settings{config.ReplicationFactor: strconv.Itoa(int(t.ReplicationFactor))}
-	maps.Copy(all, t.Config)
+	maps.Copy(all, set)
 	return all
 }
 
@@ -106,10 +124,11 @@ func (lc lossCheck) ofTopic(c kafka.ConfigChange, t, next cluster.Topic) []losse
 	if !matters(c, t) && !matters(c, next) {
 		return nil
 	}
-	before := lc.state(lc.b.Store.View())
-	before.Topics[c.Resource.Name] = settingsOf(t)
+	v := lc.b.Store.View()
+	before := lc.state(v)
+	before.Topics[c.Resource.Name] = lc.settingsOf(v, t)
 	after := before
-	after.Topics = map[string]losses.Settings{c.Resource.Name: settingsOf(next)}
+	after.Topics = map[string]losses.Settings{c.Resource.Name: lc.settingsOf(v, next)}
 	return losses.Between(before, after)
 }
 
@@ -177,7 +196,7 @@ func heirs(c kafka.ConfigChange, v *cluster.View) map[string]losses.Settings {
 	all := map[string]losses.Settings{"": nil}
 	for name, t := range v.Topics.All() {
 		if matters(c, t) && !kafka.InternalTopic(name) && !config.IsRegistry(name, t.Config) {
-			all[name] = settingsOf(t)
+			all[name] = withFactor(t, t.Config)
 		}
 	}
 	return all

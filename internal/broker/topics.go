@@ -162,7 +162,7 @@ func (b *Broker) created(t cluster.NewTopic, err error) kafka.CreatedTopic {
 	if err != nil {
 		return kafka.CreatedTopic{Err: err}
 	}
-	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Provisional: t.Provisional, Configs: b.topicEntries(b.Store.View(), t.Config)}
+	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Provisional: t.Provisional, Configs: b.topicEntries(b.Store.View(), cluster.Topic{Config: t.Config})}
 }
 
 // registerWait is how long a new topic waits for nodes that are there and not

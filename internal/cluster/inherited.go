@@ -10,18 +10,36 @@ import (
 )
 
 // Nobody can refuse a put or a deletion of the brokers' defaults in etcd. So a protected topic's key remembers what
-// the topic inherits. When a default would keep less, the remembered value becomes the topic's own. Replicas apply
-// that rule to their view at once, and the controller stores the result.
+// the topic inherits, and the topic holds on to a remembered value while the default would keep less.
 
-// topicDefaults has the values of losses.Retention that topics inherit: first the cluster's, and then those of
-// each node that has other ones.
-type topicDefaults []losses.Settings
+// Defaults has the values of losses.Retention that topics inherit, by node. Node 0 stands for all that are not listed.
+type Defaults map[int32]losses.Settings
 
-func (v *View) topicDefaults() topicDefaults {
-	all := topicDefaults{v.inheritedOn(0)}
-	for _, node := range slices.Sorted(maps.Keys(v.Configs)) {
+func (d Defaults) on(node int32) losses.Settings {
+	if own, listed := d[node]; listed {
+		return own
+	}
+	return d[0]
+}
+
+func (d Defaults) equal(other Defaults) bool {
+	return maps.EqualFunc(d, other, maps.Equal[losses.Settings, losses.Settings])
+}
+
+// nodesOf returns 0 and the nodes that either lists, in ascending order.
+func nodesOf(a, b Defaults) []int32 {
+	nodes := []int32{0}
+	nodes = slices.AppendSeq(nodes, maps.Keys(a))
+	nodes = slices.AppendSeq(nodes, maps.Keys(b))
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func (v *View) topicDefaults() Defaults {
+	all := Defaults{0: v.inheritedOn(0)}
+	for node := range v.Configs {
 		if own := v.inheritedOn(node); !maps.Equal(own, all[0]) {
-			all = append(all, own)
+			all[node] = own
 		}
 	}
 	return all
@@ -45,14 +63,30 @@ func (v *View) BrokerLayers(node int32) config.Brokers {
 	}
 }
 
-// KeepInherited returns the topic with the settings that are in effect: if it is protected, it follows no default that
-// would delete its records sooner.
-func (v *View) KeepInherited(t Topic) Topic {
-	if !t.remembersDefaults() {
-		t.Inherited = nil
-		return t
+// TopicConfig returns a topic's own settings, and the former defaults that it holds on to on a node. Callers must
+// not change the result.
+func (v *View) TopicConfig(t Topic, node int32) losses.Settings {
+	if len(t.Inherited) == 0 {
+		return t.Config
 	}
-	return v.topicDefaults().keep(t)
+	return overlay(t.held(node, v.inheritedOn(node)), t.Config)
+}
+
+// held returns the remembered values whose present defaults would delete records sooner.
+func (t Topic) held(node int32, present losses.Settings) losses.Settings {
+	held := losses.Settings{}
+	remembered := validRetention(t.Inherited.on(node))
+	before := overlay(present, remembered, t.Config)
+	after := overlay(present, t.Config)
+	if t.Mirror.Active() || maps.Equal(before, after) {
+		return held
+	}
+	for range 2 { // a cleanup.policy that is held can make the other settings matter
+		for _, l := range retentionLosses("", before, overlay(after, held)) {
+			held[l.Setting] = l.From
+		}
+	}
+	return held
 }
 
 // remembersDefaults is false for a mirror's copy, whose settings follow the source and are checked at its promotion.
@@ -60,30 +94,26 @@ func (t Topic) remembersDefaults() bool {
 	return config.Protected(t.Config) && !t.Mirror.Active()
 }
 
-func (d topicDefaults) keep(t Topic) Topic {
-	if !t.remembersDefaults() || len(d) == 0 {
-		t.Inherited = nil
+// remember brings a topic's Inherited up to date. If the protection has ended, what the topic held becomes its own.
+func (d Defaults) remember(t Topic) Topic {
+	if !t.remembersDefaults() && len(t.Inherited) == 0 {
 		return t
 	}
-	if len(d) == 1 && maps.Equal(t.Inherited, without(d[0], t.Config)) {
-		return t
-	}
-	earlier := append(topicDefaults{overlay(d[0], validRetention(t.Inherited))}, d...)
-	own := maps.Clone(t.Config)
-	for range 2 { // a cleanup.policy that is kept can make the other settings matter
-		for _, from := range earlier {
-			for _, to := range d {
-				for _, l := range retentionLosses("", overlay(from, t.Config), overlay(to, own)) {
-					_, decided := own[l.Setting]
-					if !decided || l.Setting != "cleanup.policy" { // no policy keeps more than every other
-						own[l.Setting] = l.From
-					}
-				}
-			}
+	next := Defaults{}
+	allHeld := losses.Settings{}
+	for _, node := range nodesOf(d, t.Inherited) {
+		held := t.held(node, d.on(node))
+		allHeld = overlay(held, allHeld)
+		inherited := without(overlay(d.on(node), held), t.Config)
+		if node == 0 || !maps.Equal(inherited, next[0]) {
+			next[node] = inherited
 		}
 	}
-	t.Config = own
-	t.Inherited = without(d[0], own)
+	t.Inherited = next
+	if !t.remembersDefaults() {
+		t.Inherited = nil
+		t.Config = overlay(allHeld, t.Config)
+	}
 	return t
 }
 
@@ -107,9 +137,12 @@ func validRetention(values losses.Settings) losses.Settings {
 	return valid
 }
 
-func overlay(below, above losses.Settings) losses.Settings {
-	all := maps.Clone(below)
-	maps.Copy(all, above)
+// overlay returns a new map in which later layers replace earlier ones.
+func overlay(layers ...losses.Settings) losses.Settings {
+	all := losses.Settings{}
+	for _, layer := range layers {
+		maps.Copy(all, layer)
+	}
 	return all
 }
 
@@ -121,24 +154,22 @@ func without(values, own losses.Settings) losses.Settings {
 	return rest
 }
 
-// StoreInherited writes the result of KeepInherited for as many topics as fit into a transaction, and returns its
+// ownConditions are those that commit adds: meta and the election's key.
+const ownConditions = 2
+
+// StoreInherited updates Topic.Inherited for as many topics as fit into a transaction, and returns its
 // revision, or 0 if no topic needs that. Its errors are those of Apply.
 func (f *Fenced) StoreInherited(ctx context.Context, v *View) (int64, error) {
 	defaults := v.topicDefaults()
 	limit := f.s.limits.current()
-	kept := map[string]losses.Settings{}
 	var b batch
 	for name, t := range v.Topics.All() {
-		next := defaults.keep(t)
-		stored := maps.Equal(next.Inherited, t.Inherited) && len(next.Config) == len(t.Config)
-		if stored || v.Broken["topics/"+name] != "" {
+		next := defaults.remember(t)
+		if next.Inherited.equal(t.Inherited) || v.Broken["topics/"+name] != "" {
 			continue
 		}
 		if err := b.put(f.s.keys.Topic(name), t.ModRevision, next); err != nil {
 			return 0, err
-		}
-		if added := without(next.Config, t.Config); len(added) > 0 {
-			kept[name] = added
 		}
 		if len(b.ops)+ownConditions >= limit.ops || b.bytes > limit.bytes {
 			break
@@ -148,15 +179,6 @@ func (f *Fenced) StoreInherited(ctx context.Context, v *View) (int64, error) {
 		return 0, nil
 	}
 	rev, err := f.commit(ctx, b, 0)
-	if err != nil {
-		f.s.limits.shrink(limit, err) // for the next round
-		return 0, err
-	}
-	for name, added := range kept {
-		f.s.opts.Logger.Warn("a protected topic does not follow a default that keeps less, and now has the former value as its own", "topic", name, "config", added)
-	}
-	return rev, nil
+	f.s.limits.shrink(limit, err) // for the next round
+	return rev, err
 }
-
-// ownConditions are those that commit adds: meta and the election's key.
-const ownConditions = 2

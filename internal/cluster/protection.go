@@ -80,12 +80,15 @@ func (s *Store) CurrentTopics(ctx context.Context) *View {
 }
 
 // checkKeepsRecords refuses an operator's put that would let a protected topic lose records. Nobody counts them here.
-func checkKeepsRecords(name string, last, next Topic, defaults topicDefaults) error {
+func checkKeepsRecords(name string, last, next Topic, defaults Defaults) error {
 	if last.ID == "" { // a new topic has none
 		return nil
 	}
-	for _, inherited := range defaults {
-		for _, l := range retentionLosses(name, overlay(inherited, last.Config), overlay(inherited, next.Config)) {
+	for _, node := range nodesOf(defaults, last.Inherited) {
+		present := defaults.on(node)
+		before := overlay(present, last.held(node, present), last.Config)
+		after := overlay(present, next.held(node, present), next.Config)
+		for _, l := range retentionLosses(name, before, after) {
 			if l.Protected {
 				return fmt.Errorf(`%s, but it is protected: put {} to keep its settings, or first put {"config":{%q:false}}, wait for topic_id, and protect it only after the change`, l, config.DeletionProtection)
 			}

@@ -299,12 +299,10 @@ func (s *Store) editTopics(ctx context.Context, what string, topics []TopicName,
 			if err := checkFields[Topic](kv.Value); err != nil {
 				return nil, fmt.Errorf("%w: correct %s first: %w", ErrUnavailable, kv.Key, err)
 			}
-			v := s.View()
-			t = v.KeepInherited(t)
 			if err := change(i, &t); err != nil {
 				return nil, err
 			}
-			t = v.KeepInherited(t)
+			t = s.View().topicDefaults().remember(t)
 			value, err := encodeTopic(&t)
 			if err != nil || slices.Equal(value, kv.Value) {
 				return nil, err

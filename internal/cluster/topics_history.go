@@ -65,7 +65,7 @@ func (f *Fenced) walkBack(ctx context.Context, kv *mvccpb.KeyValue, visit func(*
 }
 
 // merge combines the overwritten puts into one, and says why it has left any out.
-func (h topicHistory) merge(name string, defaults topicDefaults) (merged typedTopic, skipped error) {
+func (h topicHistory) merge(name string, defaults Defaults) (merged typedTopic, skipped error) {
 	if h.truncated {
 		skipped = errors.New("the key's history is compacted or too long")
 	}

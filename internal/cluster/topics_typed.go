@@ -28,7 +28,7 @@ type typedTopic struct {
 	Replicas          map[int32][]int32          `json:"replicas"`
 	Placed            int32                      `json:"placed"`
 	Provisional       bool                       `json:"provisional"`
-	Inherited         map[string]string          `json:"inherited"`
+	Inherited         Defaults                   `json:"inherited"`
 	TieringEpoch      int32                      `json:"tiering_epoch"`
 	Mirror            *TopicMirror               `json:"mirror"`
 	Delete            bool                       `json:"delete"`
@@ -50,7 +50,7 @@ func checkTopicFields(value []byte) error {
 }
 
 // explainTopic says why a value is no Topic: it is wrong, or the controller will complete it.
-func explainTopic(name string, value []byte, last Topic, defaults topicDefaults, invalid error) error {
+func explainTopic(name string, value []byte, last Topic, defaults Defaults, invalid error) error {
 	if len(value) > maxValue {
 		return invalid
 	}
@@ -59,7 +59,7 @@ func explainTopic(name string, value []byte, last Topic, defaults topicDefaults,
 }
 
 // completeTopic applies a typed value to the last valid one. A new topic has no id yet.
-func completeTopic(name string, value []byte, last Topic, defaults topicDefaults) (t Topic, remove bool, err error) {
+func completeTopic(name string, value []byte, last Topic, defaults Defaults) (t Topic, remove bool, err error) {
 	typed, err := parseTopic(value)
 	if err != nil {
 		return t, false, err
@@ -77,7 +77,7 @@ func parseTopic(value []byte) (typed typedTopic, err error) {
 	return typed, nil
 }
 
-func (typed typedTopic) apply(name string, last Topic, defaults topicDefaults) (t Topic, remove bool, err error) {
+func (typed typedTopic) apply(name string, last Topic, defaults Defaults) (t Topic, remove bool, err error) {
 	switch {
 	case typed.ID != "" && typed.ID != last.ID:
 		return t, false, errors.New("it is incomplete, and its topic_id is not that of a known topic: leave topic_id out")
@@ -91,7 +91,6 @@ func (typed typedTopic) apply(name string, last Topic, defaults topicDefaults) (
 	case last.ID == "" && (typed.Partitions == nil || typed.ReplicationFactor == nil):
 		return t, false, errUnsized
 	}
-	last = defaults.keep(last)
 	t = last
 	t.Partitions, t.ReplicationFactor = *cmp.Or(typed.Partitions, &last.Partitions), *cmp.Or(typed.ReplicationFactor, &last.ReplicationFactor)
 	switch {
@@ -127,7 +126,7 @@ func (typed typedTopic) apply(name string, last Topic, defaults topicDefaults) (
 	case typed.ID == "": // a complete value may be an outdated copy, whose other changes count
 		return t, false, errors.New(`"mirror" takes only {"state":"promoted"}, and only on a mirrored topic`)
 	}
-	t = defaults.keep(t)
+	t = defaults.remember(t)
 	named := t
 	named.ID = "any"
 	return t, false, cmp.Or(ValidateTopicName(name), named.check())

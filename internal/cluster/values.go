@@ -120,9 +120,9 @@ type Topic struct {
 	// The controller clears it when the partitions have those, or when somebody chooses. Older programs
 	// ignore it, and drop it when they write the key.
 	Provisional bool `json:"provisional,omitempty"`
-	// Inherited has the defaults that a protected topic follows, by the names of its settings: see inherited.go. Older
-	// programs ignore it, and drop it when they write the key.
-	Inherited map[string]string `json:"inherited,omitempty"`
+	// Inherited has the defaults that a protected topic has followed: see inherited.go. Older programs
+	// ignore it, and drop it when they write the key.
+	Inherited Defaults `json:"inherited,omitempty"`
 	// TieringEpoch counts how often tiered storage was enabled or disabled.
 	TieringEpoch int32 `json:"tiering_epoch,omitempty"`
 	// Mirror is zero unless a mirror has created the topic.

@@ -71,7 +71,7 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	if !known {
 		s.CleanupDelete, s.CleanupCompact = false, false
 	}
-	for name, value := range withAliases(v.KeepInherited(t).Config) {
+	for name, value := range withAliases(v.TopicConfig(t, r.self)) {
 		d, ok := config.Topic(name)
 		if ok && d.Check(value) != nil {
 			value, ok = removesNothing[name]

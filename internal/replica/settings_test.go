@@ -169,7 +169,7 @@ func TestProtectedTopicDoesNotWaitForTheController(t *testing.T) {
 	v := &cluster.View{
 		Configs: map[int32]cluster.BrokerConfig{2: {Config: map[string]string{"log.retention.ms": "1"}}},
 		Topics: cluster.TopicMapOf(map[string]cluster.Topic{
-			"ledger": {Config: map[string]string{"deletion.protection.enable": "true"}, Inherited: map[string]string{"retention.ms": "-1"}},
+			"ledger": {Config: map[string]string{"deletion.protection.enable": "true"}, Inherited: cluster.Defaults{0: {"retention.ms": "-1"}}},
 		}),
 	}
 	if got := r.Settings(v, "ledger").RetentionTime; got != -1 {

@@ -1,11 +1,12 @@
 package testcluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -36,8 +37,17 @@ func TestDefaultInEtcdSparesProtectedTopics(t *testing.T) {
 		starts, err = admin.ListStartOffsets(t.Context(), "created", "altered", "plain")
 		return err == nil && starts.Error() == nil && starts["plain"][0].Offset == 1
 	})
-	for _, topic := range []string{"created", "altered"} {
-		expect.That(starts[topic][0].Offset).Is(t, int64(0))
-		m.await("its own retention", func(v *cluster.View) bool { return v.Topics.Get(topic).Config["retention.ms"] == "604800000" })
+	expect.That(starts["created"][0].Offset, starts["altered"][0].Offset).Is(t, int64(0), int64(0))
+	retention := func(topic string) (string, kmsg.ConfigSource) {
+		described, err := admin.DescribeTopicConfigs(t.Context(), topic)
+		expect.NoError(t, err)
+		at := slices.IndexFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" })
+		return described[0].Configs[at].MaybeValue(), described[0].Configs[at].Source
 	}
+	expect.That(retention("created")).Is(t, "604800000", kmsg.ConfigSourceDynamicDefaultBrokerConfig)
+	if err := set(t.Context(), admin, "created", "retention.ms", "60000"); err == nil {
+		t.Error("a retention between the default and the former one was accepted")
+	}
+	expect.NoError(t, set(t.Context(), admin, "altered", config.DeletionProtection, "false"))
+	expect.That(retention("altered")).Is(t, "604800000", kmsg.ConfigSourceDynamicTopicConfig)
 }
