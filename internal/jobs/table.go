@@ -75,6 +75,7 @@ var (
 	FileHangs    = job(Kind{What: "a file operation hangs", Remedy: "check the disk, its mount and the kernel log (dmesg)", Grace: 20 * time.Second, Scoped: true, StepsAside: true})
 	Shortage     = job(Kind{What: "file operations wait for the operating system", Remedy: "$ADVICE; the node then continues by itself", Grace: retried, Scoped: true, StepsAside: true})
 	PeerDials    = job(Kind{What: "new connections with the other nodes fail", Remedy: "check that node's firewall, MTU, DNS, certificate and limit of open files", Scoped: true, StepsAside: true})
+	KafkaPorts   = job(Kind{What: "the Kafka ports cannot be opened again", Remedy: "free the port, or raise the limit of open files; the node then continues by itself", Grace: time.Second, Scoped: true})
 	EtcdWrites   = job(Kind{What: "changes cannot be written to etcd", Remedy: "check the node's etcd user and its connection to etcd", Expiry: slow})
 	StateFile    = job(Kind{What: "state that a restart needs cannot be saved", Remedy: checkDisk})
 	EtcdAlarm    = job(Kind{What: "etcd refuses changes because of an alarm", Remedy: "for NOSPACE, compact and defragment etcd or raise its quota; for CORRUPT, replace that member; then run: etcdctl alarm disarm", Grace: time.Second, Scoped: true})

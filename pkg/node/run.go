@@ -126,7 +126,7 @@ func (n *Node) parts() []part {
 		{"election", n.registrar.Campaign},
 		{"status", n.registrar.ReportStatus},
 		{"reports to peers", loop(n.reporter.Run)},
-		{"monitor", func(ctx context.Context) error { return n.monitor.Run(ctx, n.kafka, n.broker.IsLedElsewhere) }},
+		{"monitor", loop(func(ctx context.Context) { n.monitor.Run(ctx, n.kafka, n.broker.IsLedElsewhere) })},
 		{"health", loop(n.admin.WatchHealth)},
 		{"modes", loop(n.watchModes)},
 		{"integrity", loop(n.integrity.Run)},

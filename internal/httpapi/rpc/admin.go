@@ -36,7 +36,7 @@ func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error
 		conn := own()
 		// A suspended server has closed the pipe already. Only a failed dial makes the client look for another coordinator.
 		if err := conn.SetDeadline(time.Time{}); err != nil {
-			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("this node has stepped aside, so ask another: %w", syscall.ECONNREFUSED)}
 		}
 		return conn, nil
 	}

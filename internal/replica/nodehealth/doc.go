@@ -12,19 +12,20 @@
 //
 // # Stepping aside
 //
-// A node steps aside for one of three causes:
+// A node steps aside for one of these causes:
 //
 //   - It has missed a change in etcd that a serving peer has had for 5 s, or for 20 s if it is connected to
 //     etcd. Topics, placements, settings, users, ACLs and quotas count.
-//   - A call to its file system has not returned for 20 s.
+//   - A call to its file system has not returned for 20 s, or has waited 3 s for a descriptor or for kernel memory.
 //   - For 15 s, new connections between it and all other nodes have failed, while at least two of those can
 //     connect to each other.
 //
 // It does so only while at least as many others serve without such a problem. So an outage of etcd for all
 // nodes moves no clients, unless a few nodes had missed a change before it.
 //
-// Once it leads nothing, the node closes its Kafka ports and connections. A node that has missed a
-// change, or has lost etcd while others have not, answers LEADER_NOT_AVAILABLE for topics that it does not know.
+// Once it leads nothing, the node closes its Kafka ports and connections. If it cannot get them back, it stays
+// aside until it can. A node that has missed a change, or has lost etcd while others have not, answers
+// LEADER_NOT_AVAILABLE for topics that it does not know.
 //
 // A controller that steps aside lets its lease expire, so that another node takes over. So does one that
 // alone cannot read or write etcd.

@@ -1,23 +1,21 @@
 package nodehealth
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-)
 
-// reopenTimeout is how long a node tries to get its Kafka ports back. Then it exits, because it would take
-// leaderships that no client can use.
-const reopenTimeout = 10 * time.Second
+	"github.com/raftsman/raftsman/internal/jobs"
+)
 
 // listing is which nodes answer Kafka clients.
 type listing struct {
-	closed  atomic.Bool // this node's server is suspended
-	leaving atomic.Bool // it is about to close for good
-	failing time.Time   // since when the server cannot resume; belongs to watchDisk
+	closed   atomic.Bool // this node's server is suspended
+	leaving  atomic.Bool // it is about to close for good
+	impaired atomic.Bool // the node has stepped aside for a fault, and not only for lack of its ports
+	blocked  atomic.Bool // the server cannot resume, so the node stays aside
 
 	sending sync.Mutex  // keeps this node's reports in order
 	sent    *diskReport // the last one
@@ -47,27 +45,24 @@ func (m *Monitor) closeToClients(server kafkaServer) {
 	server.Suspend()
 }
 
-// openToClients returns an error only after reopenTimeout. Until then the caller repeats it.
-func (m *Monitor) openToClients(server kafkaServer) error {
+// openToClients may fail to get a port back. The caller repeats it.
+func (m *Monitor) openToClients(server kafkaServer) {
 	l := &m.listing
 	if !l.closed.Load() {
-		return nil
+		return
 	}
 	err := server.Resume()
+	jobs.KafkaPorts.Note(m.Board, nil, err)
+	wasBlocked := l.blocked.Swap(err != nil)
 	if err == nil {
-		l.failing = time.Time{}
 		l.closed.Store(false)
 		m.announce()
-		return nil
+		return
 	}
 	server.Suspend()
-	if l.failing.IsZero() {
-		l.failing = time.Now()
+	if !wasBlocked {
+		m.Logger.Error("cannot open the Kafka ports again; staying aside", "do", jobs.KafkaPorts.Remedy, "err", err)
 	}
-	if time.Since(l.failing) < reopenTimeout {
-		return nil
-	}
-	return fmt.Errorf("cannot serve Kafka clients again; free the port or raise the limit of open files, and start the node: %w", err)
 }
 
 // announce repeats the last report at once. It measures nothing, so a disk that hangs cannot hold it up.

@@ -103,15 +103,13 @@ func New(opts Options) (*Monitor, error) {
 }
 
 // Run measures until ctx ends. While the disk hangs, server sends clients to the partitions'
-// new leaders, and then stops answering. Run fails if server cannot resume afterwards.
-func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) error {
+// new leaders, and then stops answering.
+func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	wg.Go(func() { m.watchSpace(ctx) })
 	wg.Go(func() { m.watchSlowDisk(ctx) })
-	return m.watchDisk(ctx, server, ledElsewhere)
+	m.watchDisk(ctx, server, ledElsewhere)
 }
 
 // Stalled says whether the disk of the write-ahead log hangs.

@@ -23,14 +23,14 @@ const (
 
 // watchDisk turns clients away while the disk hangs, and while the node has stepped aside and leads
 // nothing. Some clients give up at the first node that does not know their topic, but all avoid one that is off.
-func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) error {
+func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
 	look := time.NewTimer(0)
 	defer look.Stop()
 	var since time.Time // the disk hangs
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-look.C:
 		}
 		m.Watchdog.Beat("disk", watchdog.Timeout)
@@ -41,13 +41,12 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 				m.stuck.Store(false)
 				m.Changes.Notify()
 			}
-			aside := m.Aside(m.Self)
-			if aside && m.Leaders.Count() == 0 {
+			if m.listing.impaired.Load() && m.Leaders.Count() == 0 {
 				m.closeToClients(server)
-			} else if err := m.openToClients(server); err != nil {
-				return err
+			} else {
+				m.openToClients(server)
 			}
-			if aside || m.listing.closed.Load() {
+			if m.Aside(m.Self) || m.listing.closed.Load() {
 				left = diskCheck // it may have to lead again
 			}
 			look.Reset(left)

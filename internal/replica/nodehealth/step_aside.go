@@ -67,8 +67,10 @@ func othersSuffice(peers map[int32]health.Condition, alive func(int32) bool) boo
 }
 
 func (m *Monitor) decideAside(own health.Condition, now time.Time) bool {
-	aside := impaired(own) && othersSuffice(m.slow.conditions(now), m.Peers.Alive)
-	if was := m.Aside(m.Self); aside && !was {
+	forFault := impaired(own) && othersSuffice(m.slow.conditions(now), m.Peers.Alive)
+	m.listing.impaired.Store(forFault)
+	aside := forFault || m.listing.blocked.Load()
+	if was := m.Aside(m.Self); forFault && !was {
 		p := own.Problems[slices.IndexFunc(own.Problems, stepsAside)]
 		m.Logger.Warn("this node is stepping aside; sending clients to the other nodes", "do", strings.ReplaceAll(p.Remedy, "$ADVICE", p.Advice), "cause", p.Cause)
 	} else if was && !aside {

@@ -56,7 +56,7 @@ func (s *segment) open() (*handle, error) {
 	return stored, nil
 }
 
-// readFile fills p from the segment's file, which the caller knows to be that long. Any failure is a DamageError.
+// readFile fills p from the segment's file, which the caller knows to be that long. Any fault of the file is a DamageError.
 func (s *segment) readFile(p []byte, off int64) error {
 	h, err := s.open()
 	if err != nil {
@@ -75,7 +75,10 @@ func (s *segment) readFile(p []byte, off int64) error {
 
 // unreadable reports a failed open or read as corruption. Callers must not take a bad sector or a missing
 // file for a fault of their own files, so only other causes are wrapped.
-func (s *segment) unreadable(at int64, err error) *DamageError {
+func (s *segment) unreadable(at int64, err error) error {
+	if vfs.LacksResources(err) { // a node that stops waits no longer
+		return err
+	}
 	d := s.damage(at, err.Error())
 	if errors.Is(err, fs.ErrNotExist) {
 		d.Reason = "the file is missing"

@@ -32,7 +32,7 @@ type countedFile struct {
 // run makes a call that may be repeated. No sync is one: a failed sync has lost what was written.
 func (c *Counted) run(call func() error) error {
 	defer c.begin().end()
-	return c.retry(lacksResources, call)
+	return c.retry(LacksResources, call)
 }
 
 // result is run for a call with a result.

@@ -41,7 +41,7 @@ func (c *Counted) Remove(name string) error {
 func (c *Counted) RemoveAll(name string) error {
 	remove := func() error { return c.FS.RemoveAll(name) }
 	if info, err := c.Stat(name); err == nil && info.IsDir() {
-		return c.retry(lacksResources, remove)
+		return c.retry(LacksResources, remove)
 	}
 	return c.run(remove)
 }

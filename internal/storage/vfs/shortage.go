@@ -70,4 +70,5 @@ func lacksDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-func lacksResources(err error) bool { return lacksDescriptors(err) || errors.Is(err, syscall.ENOMEM) }
+// LacksResources reports whether a call has failed for lack of a descriptor or of kernel memory.
+func LacksResources(err error) bool { return lacksDescriptors(err) || errors.Is(err, syscall.ENOMEM) }

@@ -295,22 +295,18 @@ func TestFranzLeavesACoordinatorThatStepsAside(t *testing.T) {
 	mustSucceed(t, admin.CommitAllOffsets(ctx, group, offsets.Offsets()))
 }
 
-func TestNodeExitsIfItsKafkaPortIsTaken(t *testing.T) {
+func TestNodeStaysAsideWhileItsKafkaPortIsTaken(t *testing.T) {
 	t.Parallel()
 	f := startFailing(t)
 	f.missChange()
 	f.awaitListed(1, 2)
 	f.portIsTaken.Store(true)
 	f.heal()
-	m := f.Member(3)
-	select {
-	case err := <-m.done:
-		m.cancel()
-		m.cancel = nil
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			t.Errorf("the node ended with %v", err)
-		}
-	case <-time.After(time.Minute):
-		t.Error("the node runs without its port")
+	f.awaitFinding(t, 1, "job-stalled", "the Kafka ports cannot be opened again")
+	mustSucceed(t, f.lists(1, 1, 2))
+	if ready := f.read(t, 3, "/readyz"); !strings.Contains(ready, "leaves its clients") {
+		t.Errorf("without its port, the node says %q", ready)
 	}
+	f.portIsTaken.Store(false)
+	f.awaitListed(1, 2, 3)
 }
