@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +66,7 @@ func TestShareScripts(t *testing.T) {
 		if err := root.ExecuteContext(ctx); err == nil || !strings.Contains(err.Error(), "output was blocked") {
 			t.Fatal(err)
 		}
-		expectWords(t, "group list", "blocked - 12 - Empty share")
+		expectEmptyShareGroup(t, "blocked", 12)
 	})
 
 	t.Run("a member leaves when its pipe is closed", func(t *testing.T) {
@@ -81,7 +82,7 @@ func TestShareScripts(t *testing.T) {
 		if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitcode.Failed {
 			t.Fatal(err)
 		}
-		expectWords(t, "group list", "piped - 12 - Empty share")
+		expectEmptyShareGroup(t, "piped", 12)
 	})
 
 	t.Run("repeated commands print every record", func(t *testing.T) {
@@ -92,8 +93,17 @@ func TestShareScripts(t *testing.T) {
 				got = append(got, strings.Fields(expectLine(t, 0, "", fmt.Sprintf("consume jobs --share-group q%d --max %[1]d", each)))...)
 				slices.Sort(got)
 				got = slices.Compact(got)
-				expectWords(t, "group list", fmt.Sprintf("q%d - %d - Empty share", each, 12-len(got)))
+				expectEmptyShareGroup(t, fmt.Sprint("q", each), 12-len(got))
 			}
 		}
 	})
+}
+
+// expectEmptyShareGroup ignores the verdict and the age, which depend on whether the node has sampled the group yet.
+func expectEmptyShareGroup(t *testing.T, group string, lag int) {
+	t.Helper()
+	row := regexp.MustCompile(fmt.Sprintf(`(?m)^%s +[-a-z ]+ %d +\S+ +Empty +share`, group, lag))
+	if got := expectLine(t, 0, "", "group list"); !row.MatchString(got) {
+		t.Errorf("no empty share group %s with a lag of %d in\n%s", group, lag, got)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -54,7 +55,8 @@ func Check(ctx context.Context, cfg Config, j Join) error {
 	err = c.readEtcd(ctx)
 	switch {
 	case errors.Is(err, rpctypes.ErrAuthFailed), errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty):
-		return fmt.Errorf("etcd refuses this node: %w; check --etcd-user or --etcd-cert, and that its role may read and write --etcd-prefix", err)
+		return refusal("--etcd-endpoints", strings.Join(c.Etcd.Endpoints, ","),
+			"etcd refuses this node: %v; check --etcd-user or --etcd-cert, and that its role may read and write --etcd-prefix", err)
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrEtcdUnchecked, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,7 +40,8 @@ func NewACL() *cobra.Command {
 			return nil, exitcode.Invalid(errors.New("say which ACLs to delete, or give only --all"))
 		}
 		listed, err := listACLs(ctx, client, f)
-		if err != nil {
+		mayOnlyAlter := confirm.Given() && errors.Is(err, kerr.ClusterAuthorizationFailed)
+		if err != nil && !mayOnlyAlter {
 			return nil, err
 		}
 		if !confirm.Given() {
