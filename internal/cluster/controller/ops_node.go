@@ -223,7 +223,7 @@ func (o *operator) decommissionProgress(id string, op *cluster.Op, n *node) {
 	p.Total = max(p.Total, left)
 	p.BytesTotal = max(p.BytesTotal, bytes)
 	p.Done = p.Total - left
-	p.BytesDone = max(p.BytesDone, p.BytesTotal-bytes+copied)
+	p.BytesDone = p.BytesTotal - bytes + copied // it falls when a move is taken back
 	if op.Reason = ""; o.withoutShardKey(n) > 0 {
 		op.Reason = "waits: the key of one of its shards is missing or invalid; see raftsman cluster health"
 	}

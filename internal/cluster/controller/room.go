@@ -59,8 +59,8 @@ func (n *node) holds(partitions int, f footprint) bool {
 }
 
 // accepts is holds for a replica that a raft group needs, or that an operator asks for. Growth is then no obstacle
-// for a node that stays the emptiest, because the others would stop the writes first. So a node can always be
-// replaced by one of the same size.
+// for a node that stays the emptiest, because the others would stop the writes first. So a node that has its
+// share free can be replaced by one of the same size.
 func (w *world) accepts(n *node, partitions int, f footprint) bool {
 	return partitions <= n.vacancies() && w.acceptsBytes(n, f)
 }

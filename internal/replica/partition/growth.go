@@ -11,7 +11,7 @@ const (
 	// growthHorizon is how far ahead a partition is planned for if no limit is in sight.
 	growthHorizon = 24 * time.Hour
 	// A rate is trusted for trustedAges times as long as it has been seen, or for trustedTime. Otherwise the
-	// first burst of records would count as a week of them.
+	// first burst of records would count as a week of them, and an unused partition as a full one.
 	trustedAges, trustedTime = 7, time.Hour
 	// maxGrowth keeps the sums of all partitions from overflowing.
 	maxGrowth = 1 << 44
@@ -66,14 +66,15 @@ func forecastGrowth(st seglog.State, rate float64, s Settings) int64 {
 	if !s.CleanupDelete {
 		return ahead
 	}
+	inSight := func(lacking int64) bool { return lacking <= max(trustedAges*size, bytesIn(trustedTime)) }
 	// Retention deletes whole segments, so both limits are exceeded by up to one.
 	byTime, timeInSight := int64(maxGrowth), false
 	if s.RetentionTime >= 0 && rate > 0 {
 		lacking := max(bytesIn(s.RetentionTime)-size, 0)
 		byTime = lacking + min(s.SegmentBytes, ahead)
-		timeInSight = lacking <= max(trustedAges*size, bytesIn(trustedTime))
+		timeInSight = inSight(lacking)
 	}
-	if s.RetentionBytes >= 0 {
+	if s.RetentionBytes >= 0 && inSight(s.RetentionBytes-size) {
 		limit := min(s.RetentionBytes, maxGrowth)
 		limit += min(s.SegmentBytes, max(limit, size))
 		return min(max(limit-size, 0), byTime)

@@ -31,12 +31,14 @@ func TestForecastGrowth(t *testing.T) {
 	f(7*86400, 7*day, deletes(7*day, unlimited), 1000)
 	f(10, 10*time.Second, deletes(10*time.Minute, unlimited), 590+2)
 	// By size, unless the records expire first.
-	f(0, 0, deletes(7*day, 5000), 6000)
+	f(100, time.Second, deletes(7*day, 5000), 5900)
 	f(2000, time.Second, deletes(7*day, 5000), 4000)
 	f(9000, time.Second, deletes(unlimited, 5000), 0)
 	f(86400, day, deletes(2*day, 1<<30), 86400+1000)
-	f(1, time.Second, deletes(unlimited, math.MaxInt64), maxGrowth)
 	// Without a limit in sight, a day's records or a quarter.
+	f(0, 0, deletes(7*day, 5000), 0)
+	f(400, day, deletes(unlimited, 5000), 100)
+	f(8000, time.Second, deletes(unlimited, math.MaxInt64), 2000)
 	f(8000, 10*time.Second, deletes(7*day, unlimited), 2000)
 	f(100*86400, 100*day, deletes(unlimited, unlimited), 86400)
 	f(8000, -time.Hour, deletes(7*day, unlimited), 2000)

@@ -104,10 +104,12 @@ func (c *crowd) createTopics(ctx context.Context) error {
 
 // initialWrites returns a partition for each record. The partitions get unequal sizes, and about 30 MiB for each node.
 func (c *crowd) initialWrites() []cluster.TopicPartition {
-	upToBytes := func(limit int64) func(int32) int64 {
-		return func(int32) int64 { return c.rnd.Int64N(limit) }
+	between := func(least, limit int64) func(int32) int64 {
+		return func(int32) int64 { return least + c.rnd.Int64N(limit-least) }
 	}
-	return shuffled(c.rnd, slices.Concat(c.unlimited.writes(upToBytes(4<<20)), c.limited.writes(upToBytes(c.retentionBytes/2))))
+	unlimited := c.unlimited.writes(between(0, 4<<20))
+	limited := c.limited.writes(between(c.retentionBytes/6, c.retentionBytes/2))
+	return shuffled(c.rnd, slices.Concat(unlimited, limited))
 }
 
 // promisedWrites returns a partition for each record that moves must leave room for, and that would fit without them.

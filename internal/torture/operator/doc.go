@@ -43,8 +43,8 @@
 // promise room only for these writes (crowd_writes.go):
 //
 //   - A partition without a limit grows by a fifth.
-//   - A partition with retention.bytes grows to that size, if a majority of its nodes could hold that growth of all
-//     their partitions. Otherwise its disks would stop it first, and it counts as one without a limit.
+//   - A partition with retention.bytes begins with at least a sixth of that. It grows to that size, if a majority of its
+//     nodes could hold that growth of all their partitions. Otherwise it counts as one without a limit.
 //   - Each record would fit on all running nodes that had its partition before the event, if nothing had moved.
 //     The operator computes that from the disks' true free space and its ledger, with the write-ahead log at its limit.
 //
