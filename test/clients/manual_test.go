@@ -46,8 +46,10 @@ func (p page) commands(prefix string) (rests []string) {
 
 // try runs a command line against a cluster. The page must have exactly that line, apart from a last --yes.
 func (p page) try(c *cluster, line string) (string, error) {
-	typed := strings.TrimSuffix(line, " --yes")
-	if !strings.Contains(p.text, "$ "+typed+"\n") && !strings.Contains(p.text, "`"+typed+"`") {
+	shows := func(typed string) bool {
+		return strings.Contains(p.text, "$ "+typed+"\n") || strings.Contains(p.text, "`"+typed+"`")
+	}
+	if !shows(line) && !shows(strings.TrimSuffix(line, " --yes")) {
 		return "", fmt.Errorf("%s lacks the command %s", p.name, line)
 	}
 	out, err := c.shell(p.addresses.Replace(line))
