@@ -131,10 +131,10 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 5, "[{ s [4] }]", answer(s.describeLogDirs)),
 		row(0, 2, "y", s.saslAuthenticate),
 		row(0, 3, "[{ s 4 [{ [4] }] }] 4 1", answer(s.createPartitions)),
-		row(1, 3, "s@3+ s@3+ [{ s s }] 8", answer(createDelegationToken)),
-		row(1, 2, "y 8", answer(renewDelegationToken)),
-		row(1, 2, "y 8", answer(expireDelegationToken)),
-		row(1, 3, "[{ s s }]", answer(describeDelegationToken)),
+		untimed(row(1, 3, "s@3+ s@3+ [{ s s }] 8", answer(createDelegationToken))),
+		untimed(row(1, 2, "y 8", answer(renewDelegationToken))),
+		untimed(row(1, 2, "y 8", answer(expireDelegationToken))),
+		untimed(row(1, 3, "[{ s s }]", answer(describeDelegationToken))),
 		grouped(row(0, 3, "[s]", s.deleteGroups)),
 		row(0, 2, "1@1+ [{ s [4] }] 4", s.electLeaders),
 		row(0, 1, "[{ 1 s [{ s 1 s }] }] 1", answer(s.incrementalAlterConfigs)),
@@ -163,7 +163,9 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 0, "s [{ s [{ 4 8 }] }]", s.alterShareGroupOffsets)),
 		grouped(row(0, 0, "s [{ s }]", s.deleteShareGroupOffsets)),
 	}}
-	t.rows = append(t.rows, absentAPIs()...)
+	for _, a := range absentAPIs() {
+		t.rows = append(t.rows, untimed(a))
+	}
 	slices.SortFunc(t.rows, func(a, b *api) int { return cmp.Compare(a.key, b.key) })
 	for _, a := range t.rows {
 		a.rule = ruleOf(a.key)
@@ -172,7 +174,15 @@ func newAPITable(s *Server) *apiTable {
 		}
 		t.byKey[a.key] = a
 		a.requests = s.metrics.requests.WithLabelValues(a.name)
-		a.latency = s.metrics.latency.WithLabelValues(a.name)
+		if a.latency == nil {
+			a.latency = s.metrics.latency.WithLabelValues(a.name)
+		}
 	}
 	return t
+}
+
+// untimed saves the series of a histogram for an API that is always refused.
+func untimed(a *api) *api {
+	a.latency = prometheus.ObserverFunc(func(float64) {})
+	return a
 }
