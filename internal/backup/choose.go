@@ -171,7 +171,8 @@ func (w Wanted) vanished(newest *Manifest, older []*Manifest) map[string][]strin
 		for _, t := range m.Topics {
 			wanted := m.ClusterID == newest.ClusterID && anySelects(w.Topics, t.Name)
 			routinelyTrimmed := strings.HasSuffix(t.Name, "-repartition") // by Kafka Streams
-			if !wanted || routinelyTrimmed || judged[t.ID] || !t.hasRecords() {
+			matters := wanted && !routinelyTrimmed
+			if !matters || judged[t.ID] || !t.hasRecords() {
 				continue
 			}
 			judged[t.ID] = true

@@ -173,7 +173,8 @@ func (w *world) chooseLeader(chosen []*node) []*node {
 // that are taken; nil if there is none.
 func (w *world) best(taken []*node, here []int, partitions int, f footprint) (best *node) {
 	for _, n := range w.takers {
-		if n.holds(partitions, f) && !slices.Contains(taken, n) && (best == nil || before(n, best, here)) {
+		suits := n.holds(partitions, f) && !slices.Contains(taken, n)
+		if suits && (best == nil || before(n, best, here)) {
 			best = n
 		}
 	}

@@ -125,7 +125,8 @@ func (w *world) tryRehomeWiped(g *raftGroup) shortage {
 func (w *world) tryPlace(candidates []*node, f footprint) bool {
 	var best *node
 	for _, n := range candidates {
-		if n.takes() && w.accepts(n, 1, f) && (best == nil || n.disk.spare() > best.disk.spare()) {
+		suits := n.takes() && w.accepts(n, 1, f)
+		if suits && (best == nil || n.disk.spare() > best.disk.spare()) {
 			best = n
 		}
 	}
