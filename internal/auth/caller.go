@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 const (
@@ -62,6 +64,15 @@ type Caller struct {
 	// in Unix milliseconds.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	Since       int64  `json:"since,omitempty"`
+}
+
+// Identity returns under which name the caller's requests with a client id share a node with others.
+func (c *Caller) Identity(clientID string) fair.Identity {
+	id := fair.Identity{ClientID: clientID, Host: c.Host}
+	if c.Principal != Anonymous {
+		id.User = c.Principal
+	}
+	return id
 }
 
 // SameGroups reports whether ACLs for groups treat two callers alike.

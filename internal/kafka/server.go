@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/progress"
 	"github.com/raftsman/raftsman/internal/tracing"
@@ -54,6 +56,11 @@ type Options struct {
 	// MetricPrefix is what the names of the metrics begin with. Default
 	// raftsman_kafka_.
 	MetricPrefix string
+
+	// Clients makes the server's pools, and knows its clients. Default: a table of its own.
+	Clients *fair.Table
+	// MaxPerHost returns how many connections an address may have. It must not block, and may be nil.
+	MaxPerHost func(netip.Addr) int
 
 	// Authenticator logs clients in; nil: all are anonymous.
 	Authenticator access.Authenticator
@@ -247,6 +254,9 @@ func New(opts Options) (*Server, error) {
 	}
 	if len(opts.Listeners) == 0 || (opts.Backend == nil) == (opts.Forward == nil) || opts.Logger == nil {
 		return nil, errors.New("kafka server needs a listener, a backend or a forwarder, and a logger")
+	}
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
 	}
 	if opts.Clock == nil {
 		opts.Clock = time.Now

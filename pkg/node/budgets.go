@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 // budgets bound the memory of what clients can create.
@@ -36,6 +37,7 @@ func (c *Config) validateBudgets(p *problems) {
 }
 
 func (n *Node) openBudgets() error {
+	n.clients = fair.NewTable()
 	all := new(budget.Collector)
 	for _, s := range n.budgets.settings(&n.cfg) {
 		*s.budget = budget.New(s.name, s.flag, s.size, n.log, n.cfg.board)

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/resources"
@@ -34,6 +35,7 @@ type Node struct {
 	changes *peers.Notifier
 	turns   *watchdog.Watchdog
 	budgets budgets
+	clients *fair.Table
 	files   *vfs.Watched // the same as cfg.FS
 
 	// In the order in which they are built.

@@ -24,6 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
@@ -176,6 +177,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	registry := cmdutil.NewRegistry()
+	clients := fair.NewTable()
 	listener, plaintext := g.listener, g.etcd.cfg.Security.AllowPlaintext
 	open := keyring.Dial(dial.TCP(seedTimeout), tlsnet.Target{Plaintext: plaintext})
 	kafkaSeeds := &nodeSeeds{nodes: g.nodes, of: func(n cluster.Node) string { return kafkaOf(n, listener) }, etcd: etcd, keys: keys, log: log}
@@ -191,7 +193,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	defer tracer.Close()
 	kg, err := proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{{Name: "gateway", Net: keyring.Listen(ln, tlsnet.Port{Plaintext: plaintext}), Advertised: told, Anonymous: plaintext}},
-		Dial:      open, Relay: keyring != nil, HTTPAddr: httpLn.Addr().String(),
+		Dial:      open, Relay: keyring != nil, Clients: clients, HTTPAddr: httpLn.Addr().String(),
 		Seeds: kafkaSeeds.addresses, Logger: log, Limits: g.limits, Registerer: registry, Tracer: tracer,
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
@@ -45,8 +46,9 @@ type Options struct {
 	Authenticator access.Authenticator
 	// Quotas limit new connections; nil: none. With Relay the nodes do that.
 	Quotas *quota.Limiter
-	// HTTPAddr is as in kafka.Options.
+	// HTTPAddr and Clients are as in kafka.Options.
 	HTTPAddr string
+	Clients  *fair.Table
 	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
 	Relay      bool
 	Logger     *slog.Logger
@@ -83,6 +85,9 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Home == nil {
 		opts.Home = func() int32 { return 0 }
 	}
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
+	}
 	if opts.Dial == nil {
 		opts.Dial = dial.TCP(0)
 	}
@@ -106,7 +111,7 @@ func New(opts Options) (*Gateway, error) {
 		g.opts.Authenticator = relay{g}
 	}
 	g.server, err = kafka.New(kafka.Options{
-		Authenticator: g.opts.Authenticator, Quotas: opts.Quotas, HTTPAddr: opts.HTTPAddr,
+		Authenticator: g.opts.Authenticator, Quotas: opts.Quotas, HTTPAddr: opts.HTTPAddr, Clients: opts.Clients,
 		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Board: opts.Board, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})

@@ -1,0 +1,63 @@
+package fair
+
+import "time"
+
+// A Resource is something bounded that all clients need.
+type Resource struct {
+	Name string // in metrics, listings and refusals
+	Unit Unit
+	Flag string // that sets its size; empty if that is fixed
+
+	// NoReserve is for a size that must not be passed.
+	NoReserve bool
+	// Grace is how long the line stands still before a larger owner gives way. Default: 250 ms.
+	Grace time.Duration
+	// Stale, if set, makes owners within a 64th of the pool of each other count as equals. A holder then
+	// gives way to its equals after it has been idle for this long.
+	Stale time.Duration
+}
+
+// Unit is what a resource is counted in.
+type Unit string
+
+// The units.
+const (
+	Bytes  Unit = "bytes"
+	Places Unit = "places"
+)
+
+const (
+	defaultGrace = 250 * time.Millisecond
+	// staleConnection is longer than the pauses of a client that produces or consumes.
+	staleConnection = 10 * time.Second
+)
+
+// Resources has a row for each bounded resource. The test of neighbours fills each of them.
+var Resources []*Resource
+
+func row(r Resource) *Resource {
+	if r.Grace == 0 {
+		r.Grace = defaultGrace
+	}
+	Resources = append(Resources, &r)
+	return &r
+}
+
+// The Kafka port of a node.
+var (
+	KafkaConnections = row(Resource{Name: "kafka-connections", Unit: Places, Flag: "--max-connection-memory", NoReserve: true, Stale: staleConnection})
+	// KafkaNewcomers are connections to a full port that have not said yet whose they are.
+	KafkaNewcomers = row(Resource{Name: "kafka-newcomers", Unit: Places})
+	KafkaRequests  = row(Resource{Name: "kafka-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
+	KafkaResponses = row(Resource{Name: "kafka-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
+	// KafkaListings are the listings of all groups or transactional ids that are being built.
+	KafkaListings = row(Resource{Name: "kafka-listings", Unit: Places, NoReserve: true})
+)
+
+// The Kafka port of a gateway.
+var (
+	GatewayConnections = row(Resource{Name: "gateway-connections", Unit: Places, Flag: "--max-connection-memory", NoReserve: true, Stale: staleConnection})
+	GatewayNewcomers   = row(Resource{Name: "gateway-newcomers", Unit: Places})
+	GatewayRequests    = row(Resource{Name: "gateway-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
+	GatewayResponses   = row(Resource{Name: "gateway-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
+)
