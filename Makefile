@@ -135,8 +135,8 @@ test-system: test-processes test-clients ## tests with real processes, clients a
 SMOKE := README|Compose|UpgradeFromRelease|LeaderKilled|PowerLoss|RollingRestart|EtcdctlManual|ThreeMachinesOneCommand|SecuredFromTheStart|WithoutEtcd
 
 .PHONY: test-smoke
-test-smoke: ## ten system tests, and the Java and librdkafka clients; needs root
-	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE))$$' ARGS='-skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
+test-smoke: ## ten system tests, one variant of each neighbour, and the Java and librdkafka clients; needs root
+	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE)|Neighbours.*)$$' ARGS='-short -skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
 	$(MAKE) --no-print-directory test-clients RUN='^TestMatrix$$/alone/^(java-4|librdkafka)$$'
 
 .PHONY: prepare
