@@ -77,6 +77,8 @@ const (
 	AcceptedLoss = 9
 	// InheritedDefaults has only nodes that keep the defaults in a protected topic's key.
 	InheritedDefaults = 9
+	// HostLimits has max.connections.per.ip and its overrides in etcd.
+	HostLimits = 9
 )
 
 // Node is a node as its level is judged.

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/kafka/hostlimit"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
@@ -46,6 +47,8 @@ type Node struct {
 	security
 	core
 	servers
+
+	hostLimits hostlimit.Limits
 
 	lifecycle
 	readyState

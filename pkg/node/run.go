@@ -129,6 +129,7 @@ func (n *Node) parts() []part {
 		{"monitor", loop(func(ctx context.Context) { n.monitor.Run(ctx, n.kafka, n.broker.IsLedElsewhere) })},
 		{"health", loop(n.admin.WatchHealth)},
 		{"modes", loop(n.watchModes)},
+		{"limits of addresses", loop(n.followHostLimits)},
 		{"integrity", loop(n.integrity.Run)},
 		{"compaction", loop(n.compactor.Run)},
 		{"tiered storage", loop(n.tiering.Run)},

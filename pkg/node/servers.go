@@ -54,7 +54,7 @@ func (n *Node) openServers() error {
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Board: n.cfg.board, Registerer: n.cfg.Registerer, SessionClock: n.now,
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas, Shares: n.broker.Shares(n.delivery, n.shareSettings),
-		Progress: n.lag.Progress, Writers: &n.writers, Clients: n.clients,
+		Progress: n.lag.Progress, Writers: &n.writers, Clients: n.clients, MaxPerHost: n.hostLimits.Max,
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Contact: n.monitor.Contact, LacksStore: n.monitor.LacksStore, Aside: n.monitor.Aside, Outdated: n.monitor.MayBeOutdated,
@@ -126,7 +126,7 @@ func (n *Node) openForwarder() (err error) {
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(n.cfg.DialForward), Authenticator: n.authenticator(),
-		ClusterID: n.ClusterID(), Clients: n.clients,
+		ClusterID: n.ClusterID(), Clients: n.clients, MaxPerHost: n.hostLimits.Max,
 		Logger: n.log.With("door", "kafka gateway"), Board: n.cfg.board, Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),

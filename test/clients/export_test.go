@@ -21,7 +21,7 @@ func TestExportFromKafka(t *testing.T) {
 	ctx := t.Context()
 	_, err := kafka.adm.CreateTopic(ctx, 3, 1, map[string]*string{"retention.ms": new("86400000"), "unclean.leader.election.enable": new("true")}, "orders")
 	check(t, err)
-	altered, err := kafka.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "max.connections.per.ip", Value: new("100")}, {Name: "message.max.bytes", Value: new("2000000")}})
+	altered, err := kafka.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "max.connections", Value: new("100")}, {Name: "message.max.bytes", Value: new("2000000")}})
 	check(t, err, altered[0].Err)
 	created, err := kafka.adm.CreateACLs(ctx, kadm.NewACLs().Allow("User:al").Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
 	check(t, err, created[0].Err)
@@ -40,7 +40,7 @@ func TestExportFromKafka(t *testing.T) {
 	t.Log(&file, &warnings)
 	for _, want := range []string{
 		"auto.create.topics.enable=false of broker 1",
-		"max.connections.per.ip of the cluster", "unclean.leader.election.enable=true of topic orders",
+		"max.connections of the cluster", "unclean.leader.election.enable=true of topic orders",
 	} {
 		if !strings.Contains(warnings.String(), want) {
 			t.Errorf("no warning names %s", want)

@@ -63,11 +63,23 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 			if err != nil {
 				return fmt.Errorf("change the settings: %w", err)
 			}
+			warnOfLockOut(cmd, values)
 			result := configAltered{values, !*validateOnly, warnings}
 			return output.Render(cmd, c.format, result, result.table)
 		})
 	}
 	return c.bind(cmd)
+}
+
+// commandConnections is enough for any command that changes a setting.
+const commandConnections = 5
+
+// warnOfLockOut says how to take back a limit under which this command may not get in again.
+func warnOfLockOut(cmd *cobra.Command, values map[string]*string) {
+	if limit := values[config.MaxPerIP]; limit != nil && config.Number(*limit) < commandConnections {
+		output.Warnf(cmd.ErrOrStderr(), "most clients, and raftsman's commands, need several connections to a node: to change %s again, connect from an address in %s, or use etcdctl",
+			config.MaxPerIP, config.MaxPerIPOverrides)
+	}
 }
 
 func bindAcceptLoss(cmd *cobra.Command, accept *bool) {

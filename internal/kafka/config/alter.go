@@ -84,6 +84,9 @@ func (b Brokers) CheckBroker() error {
 	if number(low.Value) > number(high.Value) {
 		return invalid("conflict broker config setting group.min.session.timeout.ms (%s) > group.max.session.timeout.ms (%s)", low.Value, high.Value)
 	}
+	if err := b.checkHosts(); err != nil {
+		return err
+	}
 	return b.checkTiming(nil, GroupSessionTimeout, GroupHeartbeatInterval)
 }
 

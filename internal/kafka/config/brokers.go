@@ -20,7 +20,7 @@ const inertThreads = "the server sizes its own pools and buffers"
 
 // brokerTable is what brokers have beside the defaults of topics: what means
 // something here, and what Kafka's tools alter while brokers run and does no harm.
-// Kafka has hundreds more; they are unknown, for a limit per address, say,
+// Kafka has hundreds more; they are unknown, for a limit per listener, say,
 // would be believed.
 var brokerTable = []Def{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Doc: "The address that each listener advertises (--kafka-advertise, --kafka-listener)."},
@@ -53,6 +53,10 @@ var brokerTable = []Def{
 	{Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: "0.9", Inert: inertThreads, Doc: "How full compaction's memory becomes."},
 	{Name: "log.cleaner.io.buffer.size", Type: Int, Default: "524288", valid: atLeast(0), Inert: inertThreads, Doc: "Buffers for compaction."},
 	{Name: "log.cleaner.threads", Type: Int, Default: "1", valid: atLeast(0), Inert: inertThreads, Doc: "Threads for compaction."},
+	{Name: MaxPerIP, Type: Int, Default: "2147483647", valid: atLeast(0), Level: featurelevel.HostLimits,
+		Doc: "Kafka connections that one address may have to a node or gateway."},
+	{Name: MaxPerIPOverrides, Type: String, valid: validOverrides, Level: featurelevel.HostLimits,
+		Doc: "Other limits for some addresses or host names, as in 10.0.0.7:100,db.example.com:200."},
 	{Name: "node.id", Type: Int, ReadOnly: true, Doc: "The node's number (--node-id)."},
 	{Name: "num.io.threads", Type: Int, Default: "8", valid: atLeast(1), Inert: inertThreads, Doc: "Threads for requests."},
 	{Name: "num.network.threads", Type: Int, Default: "3", valid: atLeast(1), Inert: inertThreads, Doc: "Threads for the network."},

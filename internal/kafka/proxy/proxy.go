@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strconv"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/hostlimit"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -49,6 +51,8 @@ type Options struct {
 	// HTTPAddr and Clients are as in kafka.Options.
 	HTTPAddr string
 	Clients  *fair.Table
+	// MaxPerHost is as in kafka.Options. Default: what is set for all nodes, which the gateway asks them for.
+	MaxPerHost func(netip.Addr) int
 	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
 	Relay      bool
 	Logger     *slog.Logger
@@ -67,6 +71,7 @@ type Gateway struct {
 	view    *view
 	answers *answers
 	metrics *metrics
+	hosts   hostlimit.Limits // unless the options have MaxPerHost
 
 	ctx    context.Context // of what runs in the background; ends with Close
 	cancel context.CancelFunc
@@ -110,7 +115,12 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Relay {
 		g.opts.Authenticator = relay{g}
 	}
+	maxPerHost := opts.MaxPerHost
+	if maxPerHost == nil {
+		maxPerHost = g.hosts.Max
+	}
 	g.server, err = kafka.New(kafka.Options{
+		MaxPerHost:    maxPerHost,
 		Authenticator: g.opts.Authenticator, Quotas: opts.Quotas, HTTPAddr: opts.HTTPAddr, Clients: opts.Clients,
 		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Board: opts.Board, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
@@ -121,6 +131,9 @@ func New(opts Options) (*Gateway, error) {
 // Run serves until ctx ends, or a listener fails, and closes the gateway.
 func (g *Gateway) Run(ctx context.Context) error {
 	g.background(g.view.seek)
+	if g.opts.MaxPerHost == nil {
+		g.background(g.followHostLimits)
+	}
 	served := make(chan error, 1)
 	go func() { served <- g.server.Serve() }()
 	var err error

@@ -1,0 +1,60 @@
+package proxy
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/kafka/hostlimit"
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+// hostLimitsInterval is the time between two questions for the limits of addresses.
+const hostLimitsInterval = 2 * time.Second
+
+// followHostLimits applies what is set for all nodes. While no node responds, the last limits stay.
+func (g *Gateway) followHostLimits(ctx context.Context) {
+	for ctx.Err() == nil {
+		if settings, err := g.askHostLimits(ctx); err == nil {
+			g.hosts.Update(ctx, settings, g.log)
+		} else {
+			g.log.Debug("cannot ask for the limits of addresses", "err", err)
+		}
+		_ = pace.Sleep(ctx, hostLimitsInterval) // the loop looks at ctx
+	}
+}
+
+func (g *Gateway) askHostLimits(ctx context.Context) (settings hostlimit.Settings, _ error) {
+	if _, err := g.view.awaitHome(ctx); err != nil {
+		return settings, err
+	}
+	l, err := g.view.controlLink()
+	if err != nil {
+		return settings, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
+	defer cancel()
+	allNodes := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ConfigNames: []string{config.MaxPerIP, config.MaxPerIPOverrides}}
+	resp, err := g.ask(ctx, l, &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{allNodes}}, gatewayClient)
+	if err != nil {
+		return settings, err
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if r.ErrorCode != 0 {
+			return settings, kerr.ErrorForCode(r.ErrorCode)
+		}
+		for _, c := range r.Configs {
+			switch {
+			case c.Value == nil:
+			case c.Name == config.MaxPerIP:
+				settings.Default = *c.Value
+			case c.Name == config.MaxPerIPOverrides:
+				settings.Overrides = *c.Value
+			}
+		}
+	}
+	return settings, nil
+}
