@@ -85,7 +85,7 @@ func (l localPartition) resume(w kafka.Write, done func(kafka.AppendResult)) {
 }
 
 func writeOf(w kafka.Write) partition.Write {
-	return partition.Write{Batch: w.Batch, Number: w.Number, All: w.Acks == kafka.AcksAll}
+	return partition.Write{Batch: w.Batch, Creator: w.Creator, Number: w.Number, All: w.Acks == kafka.AcksAll}
 }
 
 // Copies implements kafka.Partition.

@@ -6,6 +6,9 @@
 // nodes' settings, users, quotas and denials each keep 1/32 of the metadata budget. The total is limited to the
 // largest budget plus half of the others. Beyond that, only budgets below a quarter accept new entries. To keep room
 // for a failover, a node fills groups and transactions only in proportion to what it leads, and at least to a third.
+//
+// An owner that has recently created less than 1/64 of a budget may go beyond it (owners.go). So one application
+// can fill a budget, and the others still get their groups, producers and topics.
 package budget
 
 import (
@@ -16,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 )
 
@@ -46,12 +50,16 @@ type Budget struct {
 	board      *jobs.Board
 	pool       []*Budget // see Pool
 	poolSize   int64
+	creators   *fair.Creators // see ShareBy
 
 	limit, used, refusals atomic.Int64
+	filled                atomic.Int64 // the use after the last creation that fitted; the pool may have less room by now
 
-	mu     sync.Mutex
-	loaded int64 // the reserves begin here if it is above the limit
-	logged time.Time
+	mu       sync.Mutex
+	loaded   int64 // the reserves begin here if it is above the limit
+	logged   time.Time
+	largest  string
+	searched time.Time // for largest
 }
 
 // New returns a budget of size bytes. flag is the one that raises it.
@@ -132,26 +140,63 @@ func (b *Budget) Fits(n int64) bool { return b == nil || b.used.Load()+n <= b.av
 // Tight reports whether more than three quarters are in use.
 func (b *Budget) Tight() bool { return b != nil && !b.Fits(b.available()/4) }
 
-// Admit returns an error that names the budget if it has no room for n more bytes. It takes nothing.
-func (b *Budget) Admit(n int64, p Priority) error {
-	if n <= 0 || b.Fits(n) {
+// Admit is AdmitFor without a client, so without the reserve for owners that have created little.
+func (b *Budget) Admit(n int64, p Priority) error { return b.AdmitFor(nil, n, p) }
+
+// AdmitFor returns an error that names the budget if it has no room for n more bytes. It takes nothing, but
+// counts them for the creator, which may be nil. Routine work comes and goes, so it counts only in the last reserve.
+func (b *Budget) AdmitFor(c Creator, n int64, p Priority) error {
+	if n <= 0 || b == nil {
 		return nil
 	}
+	if b.Fits(n) || b.fitsReserves(n, p) {
+		if p != Routine {
+			b.Count(c, n)
+		}
+		return nil
+	}
+	if b.admitSmall(c, n, p) {
+		return nil
+	}
+	return b.refuse(n, c != nil && c.SeesOwners())
+}
+
+func (b *Budget) fitsReserves(n int64, p Priority) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	used := b.used.Load()
+	b.loaded = min(b.loaded, used)
+	start := max(b.limit.Load(), b.loaded)
+	return p > Creation && used+n <= start+start/reserveDivisor*int64(p)
+}
+
+func (b *Budget) admitSmall(c Creator, n int64, p Priority) bool {
+	if c == nil || b.creators == nil {
+		return false
+	}
+	b.mu.Lock()
+	used := b.used.Load()
+	ceiling := b.smallCeilingLocked(p, used)
+	b.mu.Unlock()
+	return used+n <= ceiling && b.creators.CountIfLittle(c.Identity(), n, b.allowance())
+}
+
+func (b *Budget) refuse(n int64, seesOwners bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	used, limit := b.used.Load(), b.available()
-	b.loaded = min(b.loaded, used)
-	if start := max(b.limit.Load(), b.loaded); p > Creation && used+n <= start+start/reserveDivisor*int64(p) {
-		return nil
-	}
 	refusals := b.refusals.Add(1)
+	largest := b.largestLocked()
 	if time.Since(b.logged) >= logInterval {
 		b.logged = time.Now()
 		b.log.Warn("a memory budget is used up, so requests that need more of it are refused", "do", "remove what is unused, or raise "+b.flag,
-			"budget", b.name, "used", used, "limit", limit, "refusals", refusals)
+			"budget", b.name, "used", used, "limit", limit, "refusals", refusals, "largest_owner", largest)
 	}
 	err := fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
 		ErrExceeded, used, limit, b.name, n, b.flag)
 	jobs.Budget.Note(b.board, b, err)
+	if seesOwners && largest != "" {
+		return fmt.Errorf("%w; the largest owner is %s", err, largest)
+	}
 	return err
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"sync/atomic"
 
@@ -91,7 +92,7 @@ func (s *Store) deleteItemLocked(rel string) {
 
 // admit returns by how much an edit's operations grow the memory of its key, or an error if the
 // budget has no room for that. old is the key's present value, or nil.
-func (s *Store) admit(key string, old *mvccpb.KeyValue, ops []clientv3.Op) (n int64, err error) {
+func (s *Store) admit(ctx context.Context, key string, old *mvccpb.KeyValue, ops []clientv3.Op) (n int64, err error) {
 	rel := s.keys.relative([]byte(key))
 	var kind *atomic.Int64
 	for _, op := range ops {
@@ -113,5 +114,5 @@ func (s *Store) admit(key string, old *mvccpb.KeyValue, ops []clientv3.Op) (n in
 	case old != nil, kind == &s.control.ops, kind == &s.control.configs:
 		priority = budget.Growth // operators can still manage the nodes
 	}
-	return n, s.opts.Budget.Admit(n, priority)
+	return n, s.opts.Budget.AdmitFor(budget.CreatorOf(ctx), n, priority)
 }

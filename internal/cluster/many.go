@@ -85,7 +85,7 @@ func (s *Store) few(ctx context.Context, edits []*edit, also conditions, limit t
 			more, err := e.next(kv)
 			var growth int64
 			if err == nil {
-				growth, err = s.admit(e.key, kv, more)
+				growth, err = s.admit(ctx, e.key, kv, more)
 			}
 			if err != nil {
 				e.err = err

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -28,9 +29,17 @@ const (
 // shareQuestion has a group's commands or queries for one node. It can be repeated.
 type shareQuestion struct {
 	Envelope
-	Group   string      `json:"group"`
-	Confirm bool        `json:"confirm,omitempty"` // queries confirm the leadership first
-	Items   []shareItem `json:"items"`
+	Group   string        `json:"group"`
+	Confirm bool          `json:"confirm,omitempty"` // queries confirm the leadership first
+	Items   []shareItem   `json:"items"`
+	Creator fair.Identity `json:"creator,omitzero"`
+}
+
+func (q *shareQuestion) creator() budget.Creator {
+	if q.Creator == (fair.Identity{}) {
+		return nil
+	}
+	return budget.Known(q.Creator)
 }
 
 type shareItem struct {
@@ -116,7 +125,7 @@ func (s *shareLeaders) askAll(ctx context.Context, job *group.ShareJob, items []
 	for node, led := range byLeader {
 		for some := range slices.Chunk(led, maxShareItems) {
 			wg.Go(func() {
-				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: job.Group, Confirm: job.Awaited, Items: some}, func() bool {
+				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: job.Group, Confirm: job.Awaited, Items: some, Creator: job.Creator}, func() bool {
 					return slices.ContainsFunc(some, func(i shareItem) bool { return s.g.Leader(i.id()) == node })
 				})
 				for i := range min(len(some), len(a.Results)) {
@@ -149,7 +158,7 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 			if item.Op == share.Reset {
 				item.Finished.Into(&change)
 			}
-			commitShare(p.Shares(), change, func(err error) { results <- result{i, shareResult(err)} })
+			commitShare(p.Shares().For(q.creator()), change, func(err error) { results <- result{i, shareResult(err)} })
 		default:
 			queries[p.Group()] = append(queries[p.Group()], func() { results <- result{i, s.query(p, q, item, began)} })
 		}

@@ -74,8 +74,14 @@ func (c *Client) Software() string {
 	return ""
 }
 
-// Held returns what the client holds of a pool.
-func (c *Client) Held(p *Pool) int64 { return c.held.of[p.index].Load() }
+// Held returns what the client holds of a pool. Of a stored resource, it is what the client's whole
+// owner has recently created.
+func (c *Client) Held(p *Pool) int64 {
+	if p.creators != nil {
+		return p.creators.Of(c.Identity)
+	}
+	return c.held.of[p.index].Load()
+}
 
 func (c *Client) add(p *Pool, n int64) {
 	c.held.of[p.index].Add(n)

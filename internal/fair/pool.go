@@ -13,7 +13,8 @@ const reserveShare = 4
 type Pool struct {
 	*Resource
 	size, reserve int64
-	index         int // in tallies
+	index         int       // in tallies
+	creators      *Creators // of a stored resource, which has no holds
 
 	main atomic.Int64 // what is held of the size; written under mu
 
@@ -52,6 +53,9 @@ func (p *Pool) Free() int64 { return max(p.size-p.main.Load(), 0) }
 
 // Stats returns the pool's figures.
 func (p *Pool) Stats() Stats {
+	if p.creators != nil {
+		return p.creators.stats()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	stats := p.stats
@@ -63,6 +67,9 @@ func (p *Pool) Stats() Stats {
 // Largest returns the largest owner and what it holds, which is 0 if the pool is empty. For a client
 // id on many addresses, or an address with many client ids, the other field is empty.
 func (p *Pool) Largest() (owner Identity, held int64) {
+	if p.creators != nil {
+		return p.creators.Largest()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var largest *Client

@@ -15,6 +15,8 @@ type Resource struct {
 	// Stale, if set, makes owners within a 64th of the pool of each other count as equals. A holder then
 	// gives way to its equals after it has been idle for this long.
 	Stale time.Duration
+	// HalfLife is set for stored state, which never gives way. See Creators.
+	HalfLife time.Duration
 }
 
 // Unit is what a resource is counted in.
@@ -52,6 +54,17 @@ var (
 	KafkaResponses = row(Resource{Name: "kafka-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
 	// KafkaListings are the listings of all groups or transactional ids that are being built.
 	KafkaListings = row(Resource{Name: "kafka-listings", Unit: Places, NoReserve: true})
+)
+
+const day = 24 * time.Hour
+
+// The stored state of a node (package budget). A half-life is about how long unused state stays by default.
+var (
+	Groups       = row(Resource{Name: "groups", Unit: Bytes, Flag: "--max-group-memory", HalfLife: 7 * day})
+	Transactions = row(Resource{Name: "transactions", Unit: Bytes, Flag: "--max-transaction-memory", HalfLife: 7 * day})
+	Producers    = row(Resource{Name: "producers", Unit: Bytes, Flag: "--max-producer-memory", HalfLife: day})
+	Shares       = row(Resource{Name: "shares", Unit: Bytes, Flag: "--max-share-memory", HalfLife: 90 * day})
+	Metadata     = row(Resource{Name: "metadata", Unit: Bytes, Flag: "--max-metadata-memory", HalfLife: 90 * day})
 )
 
 // The Kafka port of a gateway.

@@ -223,7 +223,7 @@ func (op *produceOp) append(ctx context.Context, i int, part Partition, batch []
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	queues.add(part.Append(Write{Batch: batch, Acks: op.req.Acks, Number: number, TransactionID: op.req.TransactionID}, func(res AppendResult) {
+	queues.add(part.Append(Write{Batch: batch, Acks: op.req.Acks, Number: number, TransactionID: op.req.TransactionID, Creator: op.x.creator()}, func(res AppendResult) {
 		op.settle(i, res)
 		l.drop()
 	}))

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 // maxAutoCreate bounds the topics that are being created because clients asked for
@@ -139,7 +140,7 @@ func (x *exchange) creationError(err error) error {
 
 // createAsked creates topics of which clients have asked for the metadata.
 func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) []error {
-	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.ProduceTimeout)
+	ctx, cancel := context.WithTimeout(budget.WithCreator(ctx, x.creator()), s.opts.Limits.ProduceTimeout)
 	defer cancel()
 	defaults := s.backend.Defaults()
 	specs := make([]CreateTopicSpec, len(names))

@@ -50,7 +50,7 @@ func (s *Server) producerFor(ctx context.Context, x *exchange, req *kmsg.InitPro
 		return p, errHalfProducer
 	case req.TransactionalID != nil:
 		by := x.transactor(*req.TransactionalID, req.ProducerID, req.ProducerEpoch)
-		return s.initAudited(ctx, x, by, millis(req.TransactionTimeoutMillis))
+		return s.initAudited(budget.WithCreator(ctx, x.creator()), x, by, millis(req.TransactionTimeoutMillis))
 	}
 	p.ID, err = s.backend.InitProducerID(ctx)
 	return p, err

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 const apiVersionsKey = 18
@@ -87,7 +89,9 @@ func row[T any, Q interface {
 
 // answer turns a function from request to response into a handler.
 func answer[Q kmsg.Request, P kmsg.Response](f func(ctx context.Context, x *exchange, req Q) P) func(context.Context, *exchange, Q) {
-	return func(ctx context.Context, x *exchange, req Q) { x.reply(f(ctx, x, req)) }
+	return func(ctx context.Context, x *exchange, req Q) {
+		x.reply(f(budget.WithCreator(ctx, x.creator()), x, req))
+	}
 }
 
 // newAPITable is all that the server speaks.

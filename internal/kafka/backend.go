@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -151,6 +152,7 @@ type Write struct {
 	Number int64 // of the batch's transaction, or 0
 	// TransactionID is set if Number is.
 	TransactionID *string
+	Creator       budget.Creator
 }
 
 // A Flusher is a queue that partitions share. It is comparable, and Flush does not block.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
@@ -40,8 +41,9 @@ type Groups interface {
 
 // GroupClient is who sent a request, as DescribeGroups shows it.
 type GroupClient struct {
-	ID   string // of the request's header
-	Host string // the peer's address with Kafka's slash before it
+	ID      string // of the request's header
+	Host    string // the peer's address with Kafka's slash before it
+	Creator budget.Creator
 }
 
 func (x *exchange) groupClient() GroupClient {
@@ -52,7 +54,7 @@ func (x *exchange) groupClient() GroupClient {
 	if x.caller.Host.IsValid() { // behind a gateway it is the client's
 		host = x.caller.Host.String()
 	}
-	return GroupClient{ID: x.clientID, Host: "/" + host}
+	return GroupClient{ID: x.clientID, Host: "/" + host, Creator: x.creator()}
 }
 
 // coordinate replies to a request about one consumer group with its coordinator's response.

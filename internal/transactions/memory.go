@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,15 +32,18 @@ func sizeOf(id string, state txn.State) int64 {
 	return int64(n)
 }
 
-// admit refuses a change of state that the budget has no room for.
-func (s *session) admit(id string, from, to txn.State) error {
+// admit refuses a change of state that the budget has no room for. Only a new id counts for its
+// creator, because a transaction's partitions come and go.
+func (s *session) admit(ctx context.Context, id string, from, to txn.State) error {
 	priority := budget.Routine
+	var by budget.Creator
 	if !from.Known() {
+		by = budget.CreatorOf(ctx)
 		priority = budget.Creation
 	} else if len(to.Partitions) > smallTransaction {
 		priority = budget.Growth
 	}
-	if err := s.Budget.Admit(sizeOf(id, to)-sizeOf(id, from), priority); err != nil {
+	if err := s.Budget.AdmitFor(by, sizeOf(id, to)-sizeOf(id, from), priority); err != nil {
 		return fmt.Errorf("%w: %w", kerr.PolicyViolation, err)
 	}
 	return nil

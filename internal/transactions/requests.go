@@ -176,7 +176,7 @@ func (s *session) attempt(ctx context.Context, r request, spare int64) (d decisi
 	case d.Phase == txn.Ongoing && !s.fits(r.id, d.State):
 		err = fmt.Errorf("%w: the transaction has too many partitions for max.message.bytes of %s", kerr.TransactionAbortable, StateTopic)
 	default:
-		if err = s.admit(r.id, e.State, d.State); err == nil {
+		if err = s.admit(ctx, r.id, e.State, d.State); err == nil {
 			s.store(r.id, e, d.State)
 		}
 	}

@@ -44,5 +44,10 @@ func (n *Node) openBudgets() error {
 		all.Budgets = append(all.Budgets, *s.budget)
 	}
 	budget.Pool(all.Budgets...)
+	n.budgets.groups.ShareBy(n.clients, fair.Groups)
+	n.budgets.transactions.ShareBy(n.clients, fair.Transactions)
+	n.budgets.producers.ShareBy(n.clients, fair.Producers)
+	n.budgets.shares.ShareBy(n.clients, fair.Shares)
+	n.budgets.metadata.ShareBy(n.clients, fair.Metadata)
 	return n.metrics.Register(all)
 }

@@ -22,14 +22,14 @@ const (
 // admitMembers asks for n more bytes for the members of a group, which need not exist. Up to twice
 // the usual is routine, because restarted members join before their old sessions have ended. But
 // one group must not take the whole reserve.
-func (m *Machine) admitMembers(name string, n int64) error {
+func (m *Machine) admitMembers(by budget.Creator, name string, n int64) error {
 	switch g := m.groups[name]; {
 	case g == nil:
-		return m.memory.budget.Admit(groupSize(name)+n, budget.Creation)
+		return m.memory.budget.AdmitFor(by, groupSize(name)+n, budget.Creation)
 	case g.memory.members+n <= 2*min(g.memory.usual, m.memory.budget.Reserve()/4)+smallMembership:
-		return m.memory.budget.Admit(n, budget.Routine)
+		return m.memory.budget.AdmitFor(by, n, budget.Routine)
 	}
-	return m.memory.budget.Admit(n, budget.Growth)
+	return m.memory.budget.AdmitFor(by, n, budget.Growth)
 }
 
 // admitCall refuses a JoinGroup or ConsumerGroupHeartbeat that the budget has no room for, and then
@@ -39,7 +39,7 @@ func (m *Machine) admitCall(name string, c call) bool {
 	switch req := c.req.(type) {
 	case *kmsg.JoinGroupRequest:
 		n = joinGrowth(g, c.client, req)
-		if m.admitMembers(name, n) != nil {
+		if m.admitMembers(c.creator, name, n) != nil {
 			m.refuseJoin(c.waiter, kerr.GroupMaxSizeReached, req.MemberID)
 			return false
 		}
@@ -47,7 +47,7 @@ func (m *Machine) admitCall(name string, c call) bool {
 		if n = heartbeatGrowth(g, c.client, req); n <= 0 {
 			break
 		}
-		if err := m.admitMembers(name, n); err != nil {
+		if err := m.admitMembers(c.creator, name, n); err != nil {
 			m.reply(c.waiter, fail(kerr.GroupMaxSizeReached, "%v.", err).response())
 			return false
 		}
@@ -113,17 +113,17 @@ func heartbeatGrowth(g *group, c Client, req ConsumerHeartbeat) (n int64) {
 }
 
 // admitAssignment asks for room for a leader's assignment in the place of the last one.
-func (m *Machine) admitAssignment(g *group, shares map[string][]byte) error {
+func (m *Machine) admitAssignment(by budget.Creator, g *group, shares map[string][]byte) error {
 	n := 0
 	for _, x := range g.order {
 		n += len(shares[x.id]) - len(x.assignment)
 	}
-	return m.admitMembers(g.name, int64(n))
+	return m.admitMembers(by, g.name, int64(n))
 }
 
 // admitOffers refuses all offsets of a commit if the budget has no room for them. Otherwise it
 // returns the bytes to count while their records, which repeat the group's name, are being written.
-func (m *Machine) admitOffers(g *group, offers []offer, transactional bool) (writing int64) {
+func (m *Machine) admitOffers(by budget.Creator, g *group, offers []offer, transactional bool) (writing int64) {
 	n, priority := int64(0), budget.Routine
 	for i := range offers {
 		o := &offers[i]
@@ -131,6 +131,10 @@ func (m *Machine) admitOffers(g *group, offers []offer, transactional bool) (wri
 			continue
 		}
 		writing += 2 * longName(g.name)
+		firstOfTopic := i == 0 || offers[i-1].topic != o.topic
+		if firstOfTopic && g.offsets[o.topic] == nil {
+			n += topicSize(o.topic)
+		}
 		more := metadataSize(o.metadata)
 		if slot := g.offsets[o.topic][o.partition]; slot == nil {
 			n, priority = n+offsetBytes+longName(g.name), budget.Growth
@@ -143,10 +147,12 @@ func (m *Machine) admitOffers(g *group, offers []offer, transactional bool) (wri
 			priority = budget.Growth
 		}
 	}
-	if !g.kept && g.memory.members == 0 {
+	isNew := !g.kept && g.memory.members == 0
+	if isNew && n > 0 {
+		n += groupSize(g.name)
 		priority = budget.Creation
 	}
-	if m.memory.budget.Admit(n+writing, priority) == nil {
+	if m.memory.budget.AdmitFor(by, n+writing, priority) == nil {
 		return writing
 	}
 	for i := range offers {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 // OffsetCommit
@@ -24,7 +26,7 @@ import (
 // committed.
 
 // With a transaction it is TxnOffsetCommit (transaction.go).
-func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transaction) {
+func (m *Machine) commit(w waiter, by budget.Creator, req *kmsg.OffsetCommitRequest, txn *Transaction) {
 	g := m.groups[req.Group]
 	var err *kerr.Error
 	switch {
@@ -48,7 +50,7 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transacti
 	}
 	offers := m.offers(g, req)
 	m.refuseSealed(offers, txn != nil)
-	writing := m.admitOffers(g, offers, txn != nil)
+	writing := m.admitOffers(by, g, offers, txn != nil)
 	resp := commitResponse(req, offers)
 	recs, accepted := encode(g, offers)
 	if len(accepted) == 0 {

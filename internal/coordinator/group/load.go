@@ -140,7 +140,7 @@ func (m *Machine) adopt(g *group, v kmsg.GroupMetadataValue) {
 	}
 	for i := range v.Members {
 		one := &v.Members[i]
-		x := m.newMember(g, one.MemberID, one.InstanceID, Client{one.ClientID, one.ClientHost})
+		x := m.newMember(g, one.MemberID, one.InstanceID, Client{ID: one.ClientID, Host: one.ClientHost})
 		x.rebalanceTimeout, x.sessionTimeout = millis(one.RebalanceTimeoutMillis), millis(one.SessionTimeoutMillis)
 		x.protocols = []protocol{{*g.protocol, bytes.Clone(one.Subscription)}}
 		x.assignment = bytes.Clone(one.Assignment)

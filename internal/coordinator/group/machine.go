@@ -7,12 +7,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 // Client is who sent a request, as DescribeGroups shows it.
 type Client struct {
 	ID   string // the client id of the request header
 	Host string // the peer's address as Kafka shows it: "/1.2.3.4"
+	// Creator is for the budget, and may be nil. No member keeps it.
+	Creator budget.Creator
 }
 
 // Record is one record of __consumer_offsets. A nil Value is a tombstone.
@@ -176,7 +180,7 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 		return Effects{Replies: []Reply{{ref, Refuse(req, kerr.NotCoordinator)}}}
 	}
 	m.begin(now)
-	one := call{waiter{ref, req.GetVersion()}, c, req}
+	one := call{waiter: waiter{ref, req.GetVersion()}, client: Client{ID: c.ID, Host: c.Host}, creator: c.Creator, req: req}
 	if name, changes := membersOf(req); changes {
 		m.serve(name, one)
 	} else if g := m.converting(req); g != nil {
@@ -197,19 +201,19 @@ func (m *Machine) dispatch(c call) {
 	case *kmsg.JoinGroupRequest:
 		m.joinGroup(w, c.client, req)
 	case *kmsg.SyncGroupRequest:
-		m.syncGroup(w, req)
+		m.syncGroup(w, c.creator, req)
 	case *kmsg.HeartbeatRequest:
 		m.heartbeat(w, req)
 	case *kmsg.LeaveGroupRequest:
 		m.leaveGroup(w, req)
 	case *kmsg.OffsetCommitRequest:
-		m.commit(w, req, nil)
+		m.commit(w, c.creator, req, nil)
 	case MirrorCommit:
 		m.commitMirrored(w, req)
 	case *SealRequest:
 		m.seal(w, req.Seal)
 	case TxnCommit:
-		m.commit(w, req.OffsetCommitRequest, &req.Transaction)
+		m.commit(w, c.creator, req.OffsetCommitRequest, &req.Transaction)
 	case *kmsg.OffsetFetchRequest:
 		m.fetchOffsets(w, req)
 	case *kmsg.DescribeGroupsRequest:

@@ -171,7 +171,7 @@ func (m *Machine) renewUnfollowed(g *group) {
 // storeMirrored writes at least one offset, if the budget has room for all. A whole group's offsets
 // may need several batches. done is called once, with the first error.
 func (m *Machine) storeMirrored(g *group, offers []offer, done func(*kerr.Error)) {
-	writing := m.admitOffers(g, offers, false)
+	writing := m.admitOffers(nil, g, offers, false)
 	failed := offers[0].err
 	if failed != nil {
 		done(failed)

@@ -28,7 +28,7 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 		}
 		return resp
 	}
-	s, f := r.openEmpty(req.Group, partitions)
+	s, f := r.openEmpty(c.creator, req.Group, partitions)
 	if f == errShareMembers { // a promotion still needs to know where the group has offsets
 		s, f = r.find(req.Group)
 	}
@@ -43,7 +43,7 @@ func (r shareRequests) mirror(c call, req MirrorCommit) {
 		}
 		worked := s.ledger.workedHere(req, partitions)
 		commands, outdated := s.ledger.planMirrored(req, partitions, worked, resp)
-		_, f := r.openEmpty(req.Group, commands)
+		_, f := r.openEmpty(c.creator, req.Group, commands)
 		// A command that was issued during the query may have changed what that has read.
 		if f == nil && (outdated || (req.replaces() || req.Finished != nil) && len(commands) > 0 && epoch != s.ledger.epoch) {
 			f = fail(kerr.UnstableOffsetCommit, "The start offsets have changed.")

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 const (
@@ -17,8 +19,9 @@ const (
 // call is a request with its sender.
 type call struct {
 	waiter
-	client Client
-	req    kmsg.Request
+	client  Client
+	creator budget.Creator
+	req     kmsg.Request
 }
 
 // answer is a response that can be built once the group has its targets.

@@ -50,7 +50,7 @@ func (w *world) request(c *client) {
 	w.refs++
 	ref := w.refs
 	w.owed[ref] = asked{c, req}
-	w.effects(w.m.Handle(w.now, ref, Client{c.name, "/host"}, req))
+	w.effects(w.m.Handle(w.now, ref, Client{ID: c.name, Host: "/host"}, req))
 }
 
 func (w *world) join(c *client, id string) kmsg.Request {

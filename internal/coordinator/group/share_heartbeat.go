@@ -71,7 +71,7 @@ func (r shareRequests) heartbeat(c call, req *kmsg.ShareGroupHeartbeatRequest) *
 		if x != nil {
 			more -= x.size()
 		}
-		if s, f = r.open(req.GroupID, next.names, more); f != nil {
+		if s, f = r.open(c.creator, req.GroupID, next.names, more); f != nil {
 			return f
 		}
 		s.g.memory.resize(&s.g.memory.consumers, s.g.memory.consumers+more) // many requests may share the next flush
@@ -88,6 +88,7 @@ func (r shareRequests) heartbeat(c call, req *kmsg.ShareGroupHeartbeatRequest) *
 		s.ledger.retryNow()
 	}
 	s.renew(x)
+	s.ledger.usedBy(c.creator)
 	s.ledger.claim(x.names...)
 	s.ledger.check(checkIntervals * s.timing().HeartbeatInterval)
 	s.accept(c).respond = func() kmsg.Response { return s.heartbeatResponse(x, req, deadline) }

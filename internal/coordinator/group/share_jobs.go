@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -21,6 +22,7 @@ type ShareJob struct {
 	Partitions []SharePartition
 	// Awaited says that a client waits, so the job should outlast an election and read current state.
 	Awaited bool
+	Creator fair.Identity // for the partitions' budget; zero if unknown
 
 	done func()
 }
@@ -87,7 +89,10 @@ func (m *Machine) Finished(now time.Time, job *ShareJob) Effects {
 }
 
 func (l *ledger) job(partitions []SharePartition, awaited bool, done func()) *ShareJob {
-	return &ShareJob{l.group, partitions, awaited, func() { done(); l.settle() }}
+	return &ShareJob{Group: l.group, Partitions: partitions, Awaited: awaited, Creator: l.creator, done: func() {
+		done()
+		l.settle()
+	}}
 }
 
 // flushed notes that the outbox has the records that the planned commands depend on.
@@ -112,7 +117,7 @@ func (l *ledger) plan(subscribed, kept map[string]bool) {
 		switch t := l.m.topics.byName[name]; {
 		case l.growth(t) == 0:
 		case l.recordSize()+l.growth(t) > maxLedger:
-			l.refused[name] = l.admit(l.group, []string{name}, 0)
+			l.refused[name] = l.admit(nil, l.group, []string{name}, 0)
 		default:
 			l.track(t)
 		}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -26,6 +28,8 @@ type ledger struct {
 	settle func() // the group's
 	topics map[[16]byte]*ledgerTopic
 	epoch  share.Epoch // the newest that was issued or seen
+	// creator is the client that last used the group. The partitions count its new state for that client.
+	creator fair.Identity
 
 	unsaved bool
 	due     bool // plan has to run
@@ -100,7 +104,7 @@ func (l *ledger) growth(t *Topic) int64 {
 }
 
 // admit checks that a group has room for distinct topics, and for more bytes of memory.
-func (l *ledger) admit(group string, topics []string, more int64) *failure {
+func (l *ledger) admit(by budget.Creator, group string, topics []string, more int64) *failure {
 	var n int64
 	for _, name := range topics {
 		n += l.growth(l.m.topics.byName[name])
@@ -108,10 +112,17 @@ func (l *ledger) admit(group string, topics []string, more int64) *failure {
 	if n > 0 && l.recordSize()+n > maxLedger {
 		return fail(kerr.GroupMaxSizeReached, "The share group has too many topics and partitions: delete its offsets of unused topics, or use several groups.")
 	}
-	if err := l.m.admitMembers(group, ledgerFactor*n+more); err != nil {
+	if err := l.m.admitMembers(by, group, ledgerFactor*n+more); err != nil {
 		return fail(kerr.GroupMaxSizeReached, "%v.", err)
 	}
 	return nil
+}
+
+// usedBy notes the creator of a request, which may be nil.
+func (l *ledger) usedBy(c budget.Creator) {
+	if c != nil {
+		l.creator = c.Identity()
+	}
 }
 
 // track gives each partition of a topic a slot.

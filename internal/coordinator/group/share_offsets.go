@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -59,7 +60,7 @@ func (r shareRequests) offsets(c call, req ShareOffsets) {
 	s, f := r.find(req.Group)
 	key := kmsg.Key(req.Key())
 	if key == kmsg.AlterShareGroupOffsets {
-		s, f = r.openEmpty(req.Group, req.Partitions)
+		s, f = r.openEmpty(c.creator, req.Group, req.Partitions)
 	}
 	if f != nil {
 		if key == kmsg.DescribeShareGroupOffsets && f.code == kerr.GroupIDNotFound {
@@ -84,7 +85,7 @@ func (r shareRequests) offsets(c call, req ShareOffsets) {
 }
 
 // openEmpty finds or creates a group whose start offsets may be set in some partitions.
-func (r shareRequests) openEmpty(name string, partitions []SharePartition) (*shareGroup, *failure) {
+func (r shareRequests) openEmpty(by budget.Creator, name string, partitions []SharePartition) (*shareGroup, *failure) {
 	var topics []string
 	for _, p := range partitions {
 		if t := r.m.topics.byID[p.TopicID]; t == nil || p.Index < 0 || p.Index >= t.Partitions {
@@ -92,7 +93,7 @@ func (r shareRequests) openEmpty(name string, partitions []SharePartition) (*sha
 		}
 		topics = append(topics, p.Topic)
 	}
-	s, f := r.open(name, sortedNames(topics), 0)
+	s, f := r.open(by, name, sortedNames(topics), 0)
 	if f == nil && len(s.members) > 0 {
 		return nil, errShareMembers
 	}

@@ -118,7 +118,7 @@ type storedLedger struct {
 func (r *reader) shareValue(kind int16) (v any) {
 	switch kind {
 	case keyShareMember:
-		v = &shareMember{rack: r.string(), client: Client{r.string(), r.string()}, names: sortedNames(r.strings())}
+		v = &shareMember{rack: r.string(), client: Client{ID: r.string(), Host: r.string()}, names: sortedNames(r.strings())}
 	case keyShareEpoch:
 		v = storedEpoch{r.int32(), r.int64()}
 	case keyShareCurrent:

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -92,7 +93,7 @@ func (r shareRequests) find(name string) (*shareGroup, *failure) {
 var errDeleting = fail(kerr.CoordinatorNotAvailable, "The group is being deleted.")
 
 // open finds or creates a group, if it has room for some topics and for more bytes of its members.
-func (r shareRequests) open(name string, topics []string, more int64) (*shareGroup, *failure) {
+func (r shareRequests) open(by budget.Creator, name string, topics []string, more int64) (*shareGroup, *failure) {
 	s, f := r.find(name)
 	known := &ledger{m: r.m}
 	switch {
@@ -105,12 +106,13 @@ func (r shareRequests) open(name string, topics []string, more int64) (*shareGro
 	default:
 		more += consumersBytes
 	}
-	if f := known.admit(name, topics, more); f != nil {
+	if f := known.admit(by, name, topics, more); f != nil {
 		return nil, f
 	}
 	if s == nil {
 		s = newShareGroup(r.m, r.m.open(name))
 	}
+	s.ledger.usedBy(by)
 	return s, nil
 }
 

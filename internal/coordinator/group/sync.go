@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 // SyncGroup
@@ -15,7 +17,7 @@ import (
 // In a completing group it waits for the leader's, whose assignment is stored
 // before anybody is told. In a stable group it is answered at once.
 
-func (m *Machine) syncGroup(w waiter, req *kmsg.SyncGroupRequest) {
+func (m *Machine) syncGroup(w waiter, by budget.Creator, req *kmsg.SyncGroupRequest) {
 	g := m.groups[req.Group]
 	if err := checkSync(g, req); err != nil {
 		m.fx.Replies = append(m.fx.Replies, synced{err: err}.reply(w))
@@ -30,7 +32,7 @@ func (m *Machine) syncGroup(w waiter, req *kmsg.SyncGroupRequest) {
 	}
 	x.syncs = append(x.syncs, w)
 	if x == g.leader && !g.storing {
-		m.storeAssignment(g, req)
+		m.storeAssignment(by, g, req)
 	}
 }
 
@@ -75,14 +77,14 @@ func assigned(x *member) []byte {
 
 // storeAssignment sends the leader's assignment to the log. Members that it
 // leaves out get an empty one.
-func (m *Machine) storeAssignment(g *group, req *kmsg.SyncGroupRequest) {
+func (m *Machine) storeAssignment(by budget.Creator, g *group, req *kmsg.SyncGroupRequest) {
 	shares := make(map[string][]byte, len(req.GroupAssignment))
 	for _, a := range req.GroupAssignment {
 		if g.members[a.MemberID] != nil {
 			shares[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
-	if m.admitAssignment(g, shares) != nil {
+	if m.admitAssignment(by, g, shares) != nil {
 		m.dropAssignments(g, kerr.GroupMaxSizeReached)
 		m.prepare(g)
 		return

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 )
 
 // A Write is a record batch or a transaction marker, with the conditions for storing it.
 type Write struct {
-	Batch []byte
+	Batch   []byte
+	Creator budget.Creator // for whom a new producer counts; may be nil
 	// Number identifies the batch's transaction, or is 0. The transaction's coordinator must have durably
 	// added this partition, which it does only at featurelevel.Transactions.
 	Number int64
@@ -115,7 +117,7 @@ func (a *appender) enqueue(it pending) (err error) {
 		if b, err = a.check(&it.Write, &s); err != nil {
 			return err
 		}
-		err = a.admitProducer(b)
+		err = a.admitProducer(b, it.Creator)
 	}
 	if raft := g.opened(); raft != nil && raft.Stopped() != nil {
 		return raft.Stopped()

@@ -74,9 +74,15 @@ func (f *firstBatches) has(id int64) bool {
 // A client may reuse the sequence numbers of a refused batch for other records, which would pass
 // for duplicates if an earlier attempt were stored. So only a leader that has applied all earlier
 // attempts refuses.
-func (a *appender) admitProducer(b record.Batch) error {
+func (a *appender) admitProducer(b record.Batch, by budget.Creator) error {
 	p, id := a.p, b.ProducerID()
-	if id < 0 || p.cfg.Producers.Fits(producerBytes) {
+	if id < 0 {
+		return nil
+	}
+	if p.cfg.Producers.Fits(producerBytes) {
+		if b.BaseSequence() == 0 && b.ProducerEpoch() == 0 { // a later epoch begins at 0 too, as with each transaction
+			p.cfg.Producers.Count(by, producerBytes)
+		}
 		return nil
 	}
 	if b.BaseSequence() != 0 {
@@ -109,7 +115,7 @@ func (a *appender) admitProducer(b record.Batch) error {
 	case forgotten, b.Transactional():
 		priority = budget.Growth
 	}
-	return p.cfg.Producers.Admit(producerBytes, priority)
+	return p.cfg.Producers.AdmitFor(by, producerBytes, priority)
 }
 
 // producerLife is how long an idle producer is remembered. An unknown setting may have its greatest value.

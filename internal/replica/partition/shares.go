@@ -20,10 +20,19 @@ const (
 var errShareState = fmt.Errorf("%w: the partition's shard holds too much state of share groups; delete unused groups", budget.ErrExceeded)
 
 // Shares reads and changes the replicated state of a partition's share groups.
-type Shares struct{ p *Partition }
+type Shares struct {
+	p       *Partition
+	creator budget.Creator
+}
 
 // Shares returns the partition's share groups.
-func (p *Partition) Shares() Shares { return Shares{p} }
+func (p *Partition) Shares() Shares { return Shares{p: p} }
+
+// For has Commit count a new group for a creator, which may be nil.
+func (s Shares) For(c budget.Creator) Shares {
+	s.creator = c
+	return s
+}
 
 // State returns what this replica has applied. Clients may see it only if leading is true.
 func (s Shares) State() (state share.State, o Offsets, leading bool) {
@@ -88,7 +97,7 @@ func (s Shares) admit(c share.Change, encoded []byte) error {
 		if used >= noNewShareGroups {
 			return errShareState
 		}
-		return s.p.cfg.Shares.Admit((&share.Group{Name: c.Group}).Size(), budget.Creation)
+		return s.p.cfg.Shares.AdmitFor(s.creator, (&share.Group{Name: c.Group}).Size(), budget.Creation)
 	case g != nil && used >= noShareGrowth && len(g.With(c.Start, c.Uncounted().Ranges).Ranges) > len(g.Ranges)+2:
 		return errShareState
 	}
