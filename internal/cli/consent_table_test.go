@@ -88,6 +88,7 @@ var scenes = []scene{
 		{of: "topic delete", with: "orders --if-exists", code: refused, says: needsYes},
 		{of: "topic trim", with: "orders --before end", code: refused, says: needsYes},
 		{of: "group delete", with: "billing --if-exists", code: refused, says: needsYes},
+		{of: "group delete", with: "bill*", code: refused, says: needsYes},
 		{of: "group delete-offsets", with: "billing orders", code: refused, says: needsYes},
 		{of: "group reset", with: "billing --to start", code: 0, says: "add --execute"},
 		{of: "txn abort", with: "invoicing", code: refused, says: needsYes},

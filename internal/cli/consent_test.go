@@ -268,7 +268,7 @@ func TestNothingToDestroyNeedsNoConsent(t *testing.T) {
 	dir := t.TempDir()
 	for _, line := range []string{
 		"topic create empty", "topic trim empty --before end", "topic delete absent --if-exists", "topic delete ab* cd --if-exists",
-		"group delete absent --if-exists", "acl delete --all", "backup create " + dir, "backup prune --keep-last 1 " + dir, "cluster resize 1",
+		"group delete absent --if-exists", "group delete ab* --if-exists", "acl delete --all", "backup create " + dir, "backup prune --keep-last 1 " + dir, "cluster resize 1",
 	} {
 		expectLine(t, 0, "", line)
 	}

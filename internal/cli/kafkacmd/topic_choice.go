@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +17,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const choiceHelp = `
@@ -39,7 +36,7 @@ func (c *topicChoice) bind(cmd *cobra.Command, kafka *cmdutil.KafkaFlags) {
 	}
 }
 
-func (c *topicChoice) isPattern(arg string) bool { return c.regex || strings.ContainsAny(arg, "*?[") }
+func (c *topicChoice) isPattern(arg string) bool { return c.regex || hasWildcard(arg) }
 
 func (c *topicChoice) single(args []string) bool { return len(args) == 1 && !c.isPattern(args[0]) }
 
@@ -68,9 +65,9 @@ func (c *topicChoice) among(all kadm.TopicDetails, args []string) (names []strin
 			names = append(names, arg)
 			continue
 		}
-		matches, err := c.matcher(arg)
+		matches, err := nameMatcher(arg, c.regex)
 		if err != nil {
-			return nil, exitcode.With(exitcode.Usage, fmt.Errorf("pattern %q: %w", arg, err))
+			return nil, err
 		}
 		before := len(names)
 		for name, t := range all {
@@ -86,30 +83,7 @@ func (c *topicChoice) among(all kadm.TopicDetails, args []string) (names []strin
 	return slices.Compact(names), nil
 }
 
-func (c *topicChoice) matcher(pattern string) (func(string) bool, error) {
-	if !c.regex {
-		_, err := path.Match(pattern, "")
-		return func(name string) bool { ok, _ := path.Match(pattern, name); return ok }, err
-	}
-	if _, err := regexp.Compile(pattern); err != nil {
-		return nil, err
-	}
-	re, err := regexp.Compile("^(?:" + pattern + ")$")
-	return func(name string) bool { return re.MatchString(name) }, err
-}
-
-// topicsText names topics in a question.
-func topicsText(names []string) string {
-	const most = 20
-	text := textio.Printable(strings.Join(names[:min(len(names), most)], ", "))
-	switch {
-	case len(names) == 1:
-		return "topic " + text
-	case len(names) > most:
-		text += ", ..."
-	}
-	return fmt.Sprintf("%d topics (%s)", len(names), text)
-}
+func topicsText(names []string) string { return namesText("topic", names) }
 
 // topicCall is what the change of one topic works with.
 type topicCall struct {
