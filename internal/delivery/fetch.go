@@ -19,8 +19,9 @@ type Fetch struct {
 	share.Request
 	Group    string
 	MaxBytes int
-	MinOne   bool      // at least one batch, however large
-	Arrived  time.Time // when the node received the request
+	MinOne   bool                // at least one batch, however large
+	Room     func(size int) bool // as in partition.Fetch
+	Arrived  time.Time           // when the node received the request
 	// Committed makes this fetch read_committed, whatever the group's setting. The aborted records that it
 	// passes are finished for the whole group.
 	Committed bool
@@ -87,7 +88,7 @@ func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
 		f.MaxRecords = 1
 	}
 	size := min(f.MaxRecords, settings.Window)*cmp.Or(w.recordBytes, firstRecordBytes) + readSlack
-	got, err := w.read(partition.Fetch{Offset: offset, MaxBytes: int(min(int64(f.MaxBytes), size)), MinOne: f.MinOne, Committed: settings.Committed})
+	got, err := w.read(partition.Fetch{Offset: offset, MaxBytes: int(min(int64(f.MaxBytes), size)), MinOne: f.MinOne, Room: f.Room, Committed: settings.Committed})
 	if err != nil || got.Data.Len() == 0 {
 		return Acquired{}, err
 	}

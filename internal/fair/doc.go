@@ -18,7 +18,7 @@
 //   - An application without a login may run on many addresses, or make up a client id for each
 //     connection. So its size is the sum of what its client id and its address hold.
 //   - A holder that waits for more could wait for ever. So the first in line goes beyond the size when
-//     only waiters hold anything. That also admits a request that is larger than the pool.
+//     only waiters hold anything.
 //
 // # Locks
 //

@@ -30,8 +30,10 @@ func (e *DisplacedError) Error() string {
 	return fmt.Sprintf("%s is used up, and another request needed what this client held", e.Resource.Name)
 }
 
-// givingWay is how long a holder that was asked to give way is expected to do so.
+// givingWay is how long a holder that was asked to give way has for that, before it is asked again.
 const givingWay = time.Second
+
+func (h *Hold) givesWay(now time.Time) bool { return !h.asked.IsZero() && now.Sub(h.asked) < givingWay }
 
 // equalShare is the divisor for Resource.Stale.
 const equalShare = 64
@@ -63,7 +65,7 @@ func (p *Pool) candidatesLocked(needy *Hold, n int64, now time.Time) (all []cand
 		margin = p.stats.Used / equalShare
 	}
 	for _, h := range p.holds {
-		if h == needy || h.holder == nil || !h.asked.IsZero() {
+		if h == needy || h.holder == nil || h.givesWay(now) {
 			continue
 		}
 		c := candidate{hold: h, Standing: h.holder.Standing(now)}
@@ -134,9 +136,9 @@ func (p *Pool) reclaim() {
 // owners as the first waiter needs.
 func (p *Pool) losersLocked(now time.Time) (losers []Holder) {
 	first := p.firstLocked()
-	missing := p.main.Load() + min(first.n, p.size) - p.size
+	missing := p.missingLocked(first.hold, first.n)
 	for _, h := range p.holds {
-		if !h.asked.IsZero() && now.Sub(h.asked) < givingWay {
+		if h.givesWay(now) {
 			missing -= h.parts[mainPart]
 		}
 	}

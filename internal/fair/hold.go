@@ -34,9 +34,7 @@ func (p *Pool) tryLocked(h *Hold, n int64) bool {
 	if n <= 0 {
 		return true
 	}
-	used := p.main.Load()
-	fits := used+n <= p.size || used == h.parts[mainPart]
-	if fits && (len(p.line) == 0 || h.client.weight(p) < p.firstLocked().hold.client.weight(p)) {
+	if p.missingLocked(h, n) <= 0 && (len(p.line) == 0 || h.client.weight(p) < p.firstLocked().hold.client.weight(p)) {
 		p.addLocked(h, mainPart, n)
 		return true
 	}
@@ -45,6 +43,14 @@ func (p *Pool) tryLocked(h *Hold, n int64) bool {
 		p.addLocked(h, to, n)
 	}
 	return ok
+}
+
+// missingLocked returns how much others must give back before n more fit. A hold that needs nearly all of the
+// pool, or more, lets the others keep an eighth.
+func (p *Pool) missingLocked(h *Hold, n int64) int64 {
+	own := h.parts[mainPart]
+	others := p.main.Load() - own
+	return others - max(p.size-own-n, p.size/8)
 }
 
 // Force counts n more, whether there is room or not. It is for memory that is allocated already.

@@ -10,14 +10,18 @@ import (
 type waiter struct {
 	hold    *Hold
 	n       int64
+	first   time.Time // orders the line
 	since   time.Time
 	granted chan struct{}
 }
 
 // Wait takes n more, and waits for that until ctx ends. After an error the hold has what it had before.
-func (h *Hold) Wait(ctx context.Context, n int64) error {
+func (h *Hold) Wait(ctx context.Context, n int64) error { return h.WaitAgain(ctx, n, time.Now()) }
+
+// WaitAgain is Wait for a client that has first asked at an earlier time, and keeps that place in the line.
+func (h *Hold) WaitAgain(ctx context.Context, n int64, first time.Time) error {
 	p := h.pool
-	w := p.enter(h, n)
+	w := p.enter(h, n, first)
 	if w == nil {
 		return nil
 	}
@@ -37,15 +41,19 @@ func (h *Hold) Wait(ctx context.Context, n int64) error {
 }
 
 // enter returns a place in the line, or nil if it has taken n at once.
-func (p *Pool) enter(h *Hold, n int64) *waiter {
+func (p *Pool) enter(h *Hold, n int64, first time.Time) *waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tryLocked(h, n) {
 		return nil
 	}
-	w := &waiter{hold: h, n: n, since: time.Now(), granted: make(chan struct{})}
+	w := &waiter{hold: h, n: n, first: first, since: time.Now(), granted: make(chan struct{})}
 	h.waiting = true
-	p.line = append(p.line, w)
+	at := len(p.line)
+	for at > 0 && p.line[at-1].first.After(first) {
+		at--
+	}
+	p.line = slices.Insert(p.line, at, w)
 	p.stats.Waits++
 	if len(p.line) == 1 {
 		p.reclaimLaterLocked()
@@ -83,7 +91,7 @@ func (p *Pool) firstLocked() *waiter {
 func (p *Pool) serveLocked() {
 	for len(p.line) > 0 {
 		first := p.firstLocked()
-		if p.main.Load()+first.n > p.size && !p.deadlockedLocked() {
+		if p.missingLocked(first.hold, first.n) > 0 && !p.deadlockedLocked() {
 			break
 		}
 		p.grantLocked(first, mainPart)

@@ -32,6 +32,8 @@ const (
 	defaultGrace = 250 * time.Millisecond
 	// staleConnection is longer than the pauses of a client that produces or consumes.
 	staleConnection = 10 * time.Second
+	// staleNewcomer is a round trip.
+	staleNewcomer = 100 * time.Millisecond
 )
 
 // Resources has a row for each bounded resource. The test of neighbours fills each of them.
@@ -49,7 +51,7 @@ func row(r Resource) *Resource {
 var (
 	KafkaConnections = row(Resource{Name: "kafka-connections", Unit: Places, Flag: "--max-connection-memory", NoReserve: true, Stale: staleConnection})
 	// KafkaNewcomers are connections to a full port that have not said yet whose they are.
-	KafkaNewcomers = row(Resource{Name: "kafka-newcomers", Unit: Places})
+	KafkaNewcomers = row(Resource{Name: "kafka-newcomers", Unit: Places, Stale: staleNewcomer})
 	KafkaRequests  = row(Resource{Name: "kafka-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
 	KafkaResponses = row(Resource{Name: "kafka-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
 	// KafkaListings are the listings of all groups or transactional ids that are being built.
@@ -70,7 +72,7 @@ var (
 // The Kafka port of a gateway.
 var (
 	GatewayConnections = row(Resource{Name: "gateway-connections", Unit: Places, Flag: "--max-connection-memory", NoReserve: true, Stale: staleConnection})
-	GatewayNewcomers   = row(Resource{Name: "gateway-newcomers", Unit: Places})
+	GatewayNewcomers   = row(Resource{Name: "gateway-newcomers", Unit: Places, Stale: staleNewcomer})
 	GatewayRequests    = row(Resource{Name: "gateway-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
 	GatewayResponses   = row(Resource{Name: "gateway-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
 )

@@ -18,7 +18,7 @@ func (c *congested) Flush()          { c.flushed = true }
 
 func TestProduceWaitsForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		op, part := produceOp{s: new(Server), req: &kmsg.ProduceRequest{TimeoutMillis: 1000}}, new(congested)
+		op, part := produceOp{x: new(exchange), s: new(Server), req: &kmsg.ProduceRequest{TimeoutMillis: 1000}}, new(congested)
 		var queues unflushed
 		if queues.add(part); !op.awaitRoom(t.Context(), part, &queues) || !part.flushed {
 			t.Error("the request's own batches must be flushed, and then the next one must pass")

@@ -6,9 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/quota"
 )
 
 // Fetch (key 1), versions 2-18
@@ -51,19 +48,22 @@ type fetchOp struct {
 	bell     chan struct{} // rung by the parts that are watched
 	maxBytes int           // what the client and our limits allow
 	minBytes int
-	counted  int // bytes of outgoing memory held for data
-	empty    int // of those, the bytes of partitions that have only batches without records
+	grant    grant
+	askRoom  func(int) bool // of the grant
+	empty    int            // of what it holds, the bytes of partitions that have only batches without records
 
 	held     bool             // the last pass left a partition alone whose election is under way
 	more     bool             // the last pass left records behind that can be read
 	hasty    bool             // elections are not waited for any more
 	late     bool             // max_wait is over
+	cramped  bool             // memory is not waited for any more
+	hurry    chan struct{}    // closed when another owner needs the request's memory; may be nil
 	election <-chan time.Time // the end of the wait for elections; nil until there is one
 	backoff  <-chan time.Time // the end of the wait after a storage error or empty batches; nil until there is one
 
 	session *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
 	makes   bool          // a session is to be made of the partitions
-	quota   quota.Account
+	quota   fetchQuota
 	racks   map[int32]string
 	missed  map[topicPartition]bool // the partitions that wait for a download in this pass
 
@@ -75,12 +75,10 @@ type fetchOp struct {
 
 func (s *Server) fetch(ctx context.Context, x *exchange, req *kmsg.FetchRequest) {
 	op := &fetchOp{
-		s: s, x: x, req: req,
+		s: s, x: x, req: req, grant: grant{x: x}, quota: x.fetchQuota(),
 		maxBytes: min(int(max(req.MaxBytes, 0)), s.opts.Limits.MaxFetchBytes),
 	}
-	if op.quota = x.account(auth.ConsumerByteRate); op.quota.Rate > 0 { // or one response would use up many seconds
-		op.maxBytes = int(min(float64(op.maxBytes), op.quota.Rate))
-	}
+	op.askRoom = op.grant.room
 	op.minBytes = min(int(req.MinBytes), op.maxBytes)
 	if x.version >= 7 {
 		switch req.SessionEpoch {
@@ -105,7 +103,7 @@ func (op *fetchOp) run(ctx context.Context) {
 
 // ready answers, unless the request has to wait.
 func (op *fetchOp) ready() bool {
-	if op.pass() || !op.held && (!op.waitable() || op.req.MaxWaitMillis <= 0) {
+	if op.pass() || !op.mustWait() && (!op.waitable() || op.req.MaxWaitMillis <= 0) {
 		op.answer()
 		return true
 	}
@@ -207,22 +205,23 @@ func (op *fetchOp) waitable() bool {
 
 // pass reads every partition. It returns true when the request need not wait:
 // there is enough, or something that the client must know at once.
-// It reads no more than the node's memory for responses grants, nothing if need
-// be: the client comes back.
+// It reads no more than its memory (grant.go) and its client's quota allow.
 func (op *fetchOp) pass() bool {
-	o := op.s.outgoing
-	granted, roomy := o.grant(op.maxBytes)
-	total, urgent := op.readAll(granted, roomy || granted == op.maxBytes)
-	if !o.settle(granted, total) {
-		op.dropData()
-		o.add(-granted)
-		total = 0
-		op.empty = 0
+	allowed := op.quota.limit(op.maxBytes)
+	total, urgent := op.readAll(op.grant.begin(allowed), !op.quota.denied)
+	op.grant.settle(total)
+	if op.held || op.lacksRoom() && !urgent {
+		return false
 	}
-	op.counted = total
 	useful := total - op.empty
-	return !op.held && (urgent || useful >= op.minBytes || useful > 0 && op.more)
+	return urgent || op.quota.denied || useful >= min(op.minBytes, allowed) || useful > 0 && op.more
 }
+
+// lacksRoom reports whether the last pass has found a batch for which the fetch waits for memory.
+func (op *fetchOp) lacksRoom() bool { return op.grant.needs > 0 && !op.cramped }
+
+// mustWait reports whether the fetch waits whatever its max_wait says.
+func (op *fetchOp) mustWait() bool { return op.held || op.lacksRoom() }
 
 // readAll reads at most maxBytes, and beyond that for the sake of the first
 // batch if minOne.
@@ -268,6 +267,9 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 		} else if total > 0 && left < int(p.maxBytes) && p.more() {
 			maxBytes = total // full: the others are not looked for on the disk
 		}
+		if op.lacksRoom() { // the others are read after the wait
+			maxBytes, minOne = total, false
+		}
 		op.more = op.more || p.more()
 		urgent = urgent || p.urgent() && !p.storageFailed()
 	}
@@ -277,8 +279,7 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 // release gives up what the last pass read.
 func (op *fetchOp) release() {
 	op.dropData()
-	op.s.outgoing.add(-op.counted)
-	op.counted = 0
+	op.grant.settle(0)
 }
 
 func (op *fetchOp) dropData() {
@@ -311,9 +312,7 @@ func (op *fetchOp) answer() {
 func (op *fetchOp) fail(err error) { op.send(codeOf(err), 0, nil) }
 
 func (op *fetchOp) send(code int16, session int32, parts []*fetchPart) {
-	if op.x.throttle = max(op.x.throttle, op.quota.Charge(float64(op.counted))); op.x.throttle > 0 {
-		op.s.metrics.throttled.Add(op.x.throttle.Seconds())
-	}
+	op.quota.charge(op.grant.held)
 	head := op.x.begin()
 	e := encoder{b: *head, flexible: op.x.flexible}
 	cuts := op.encode(&e, code, session, parts)

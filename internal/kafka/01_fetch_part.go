@@ -151,7 +151,7 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	p.err, p.data, p.divergent, p.leading, p.preferred, p.quiet = nil, nil, false, true, -1, false
 	p.committed = op.req.IsolationLevel == readCommitted
 	p.empty = false
-	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Committed: p.committed}
+	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Room: op.askRoom, Committed: p.committed}
 	// A backup asks for offsets N and N-1 together, and takes records for N-1 alone as proof of the end.
 	if p.pending = op.missed != nil && op.missed[topicPartition{p.topic.name, p.index}]; p.pending {
 		reading.MaxBytes, reading.MinOne = 0, false

@@ -17,13 +17,22 @@ const storageBackoff = 250 * time.Millisecond
 func (op *fetchOp) wait(ctx context.Context) {
 	timer := time.NewTimer(min(millis(op.req.MaxWaitMillis), fetchWait))
 	defer timer.Stop()
+	if op.x.lease != nil {
+		op.hurry = make(chan struct{})
+		op.x.lease.onGiveWay(func() { close(op.hurry) })
+	}
 	for {
-		op.park(ctx, timer.C)
+		if !op.lacksRoom() {
+			op.park(ctx, timer.C)
+		} else if !op.grant.await() {
+			op.cramped, op.late = true, true
+		}
 		if ctx.Err() != nil {
+			op.release()
 			op.end()
 			return
 		}
-		if op.pass() || op.late && !op.held {
+		if op.pass() || op.late && !op.mustWait() {
 			op.answer()
 			return
 		}
@@ -70,6 +79,8 @@ func (op *fetchOp) park(ctx context.Context, timeout <-chan time.Time) {
 		case <-timeout:
 			op.late = true
 		case <-op.x.conn.stop:
+			op.hasty, op.late = true, true
+		case <-op.hurry:
 			op.hasty, op.late = true, true
 		case <-ctx.Done():
 		}

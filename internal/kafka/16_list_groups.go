@@ -21,12 +21,13 @@ import (
 // are being loaded the answer is COORDINATOR_LOAD_IN_PROGRESS with the others.
 
 func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGroupsRequest) {
-	if s.beginListing(ctx) != nil { // the connection has ended
+	endListing, err := x.beginListing(ctx)
+	if err != nil { // the connection has ended
 		x.silence()
 		return
 	}
 	s.backend.ListGroups(x.groupClient(), req, func(groups []kmsg.ListGroupsResponseGroup, covered clientutil.Coverage, err error) {
-		defer s.endListing()
+		defer endListing()
 		if err != nil {
 			s.partitionFailed(x, "", err)
 		}

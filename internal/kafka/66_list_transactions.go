@@ -64,10 +64,11 @@ func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTr
 	if err != nil {
 		return err
 	}
-	if err := s.beginListing(ctx); err != nil {
+	endListing, err := x.beginListing(ctx)
+	if err != nil {
 		return err
 	}
-	defer s.endListing()
+	defer endListing()
 	phases := make(map[txn.Phase]bool)
 	for _, name := range req.StateFilters {
 		if phase, err := kmsg.ParseTransactionState(name); err == nil && phase.String() == name {

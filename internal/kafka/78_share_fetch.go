@@ -49,6 +49,8 @@ type ShareCall struct {
 	x         *exchange
 	session   *shareSession
 	arrived   time.Time
+	grant     grant
+	quota     fetchQuota
 	elsewhere bool // see delivery.Acquired
 }
 
@@ -69,6 +71,7 @@ func (c *ShareCall) Result(p SharePartition) *ShareResult {
 
 func (s *Server) shareFetch(ctx context.Context, x *exchange, req *kmsg.ShareFetchRequest) {
 	c := &ShareCall{Request: req, Acks: acksOf(req), Superseded: make(chan struct{}), results: map[SharePartition]*ShareResult{}, s: s, x: x, arrived: time.Now()}
+	c.grant, c.quota = grant{x: x}, x.fetchQuota()
 	var turn shareTurn
 	err := c.validate()
 	if err == nil {

@@ -44,7 +44,14 @@ func (c *ShareCall) fetch(ctx context.Context) {
 	deadline, watching := c.arrived.Add(c.MaxWait()), c.Request.MaxRecords <= 0
 	for last := false; ctx.Err() == nil && c.stillAllowed(); {
 		changed := c.s.backend.TopicsChanged()
-		if !watching && c.acquire() || last {
+		if !watching && c.acquire() || c.quota.denied {
+			return
+		}
+		if c.grant.needs > 0 {
+			c.acquireWithRoom()
+			return
+		}
+		if last {
 			return
 		}
 		switch failed, redirected := c.failures(); {
@@ -76,6 +83,13 @@ func (c *ShareCall) fetch(ctx context.Context) {
 	}
 }
 
+// acquireWithRoom waits for memory for the batch that did not fit, and tries once more.
+func (c *ShareCall) acquireWithRoom() {
+	if c.grant.await() && c.stillAllowed() {
+		c.acquire()
+	}
+}
+
 // stillAllowed reports whether records may be acquired. If not, the response keeps the results of its
 // acknowledgements, and the client's next request is refused.
 func (c *ShareCall) stillAllowed() bool {
@@ -102,15 +116,16 @@ func (c *ShareCall) acquire() bool {
 	case <-session.bell: // this attempt sees that change
 	default:
 	}
-	maxBytes := min(int(max(req.MaxBytes, 0)), c.s.opts.Limits.MaxFetchBytes)
-	if rate := c.x.account(auth.ConsumerByteRate).Rate; rate > 0 {
-		maxBytes = int(min(float64(maxBytes), rate))
+	maxBytes := c.quota.limit(min(int(max(req.MaxBytes, 0)), c.s.opts.Limits.MaxFetchBytes))
+	if c.quota.denied {
+		return false
 	}
 	f := delivery.Fetch{Group: session.group, Arrived: c.arrived, Bell: session.bell, Request: share.Request{
 		Member: session.member, MaxRecords: int64(req.MaxRecords), BatchSize: int64(max(req.BatchSize, 0)), RecordLimit: req.ShareAcquireMode == acquireRecords,
 	}}
 	f.Committed = c.ClientID() == clientutil.CommittedShareClient
-	f.MaxBytes, f.MinOne = c.s.outgoing.grant(maxBytes)
+	granted := c.grant.begin(maxBytes)
+	f.MaxBytes, f.MinOne, f.Room = granted, true, c.grant.room
 	first := session.first
 	for i := range session.order {
 		at := (first + i) % len(session.order)
@@ -126,7 +141,7 @@ func (c *ShareCall) acquire() bool {
 			break
 		}
 	}
-	c.s.outgoing.add(-f.MaxBytes) // the unused rest, or the excess of one large batch
+	c.grant.settle(granted - f.MaxBytes)
 	return f.Accompanied
 }
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // respond sends the response to a ShareFetch or a ShareAcknowledge, without copying its records. A call
@@ -40,7 +38,7 @@ func (c *ShareCall) respond(err error) {
 	}
 	e.brokers(hints.nodes)
 	e.noTags()
-	if *head = e.b; len(e.b) > maxPooled && c.s.outgoing.full() { // a small request can get an error for each partition of a large session
+	if *head = e.b; len(e.b) > maxPooled && c.s.responses.Exhausted(x.client) { // a small request can get an error for each partition of a large session
 		x.conn.abort(errResponseMemory)
 	}
 	x.finish(head, cuts)
@@ -68,9 +66,8 @@ func (c *ShareCall) charge() {
 			size += r.records.size
 		}
 	}
-	if size > 0 {
-		c.x.throttle = max(c.x.throttle, c.x.account(auth.ConsumerByteRate).Charge(float64(size)))
-		c.s.metrics.throttled.Add(c.x.throttle.Seconds())
+	if size > 0 || c.quota.denied {
+		c.quota.charge(size)
 	}
 }
 

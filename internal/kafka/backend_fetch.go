@@ -26,6 +26,8 @@ type Reading struct {
 	Offset   int64
 	MaxBytes int
 	MinOne   bool // at least one batch if there is any, however large
+	// Room, if set, is asked before MinOne loads a batch that is larger than MaxBytes. If it says no, there is no data.
+	Room func(size int) bool
 	// Committed stops at the last stable offset (read_committed).
 	Committed bool
 	// Follower reads from a follower, for a consumer that the leader has sent

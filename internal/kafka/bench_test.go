@@ -64,15 +64,16 @@ func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int
 	frame := frameOf(req, version, 1)[4:]
 	a := s.apis.find(req.Key())
 	c := newConn(s, Listener{Name: "default"}, sinkConn{}, func() {})
-	caller := new(auth.Caller)
+	c.login.caller.Store(new(auth.Caller))
+	c.join()
 	var xs []*exchange
 	var bufs [][]byte
 	ctx := context.Background()
 	b.SetBytes(int64(payload))
 	b.ReportAllocs()
 	for b.Loop() {
-		c.queue.reserve(ctx, len(frame))
-		x := &exchange{conn: c, api: a, version: version, flexible: a.flexible(version), size: len(frame), started: s.now(), caller: caller}
+		c.queue.reserve(ctx, len(frame), c.client())
+		x := c.newExchange(&requestHead{api: a, version: version, size: len(frame), arrived: s.now()})
 		_, _, _, body, err := parseHeader(frame, x.flexible)
 		if err != nil {
 			b.Fatal(err)

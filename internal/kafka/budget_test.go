@@ -2,11 +2,11 @@ package kafka
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"runtime"
 	"strings"
 	"sync"
@@ -17,25 +17,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
-// announce opens a connection that promises a Produce of size bytes and sends
-// none of it.
-func (r *rig) announce(size int) net.Conn {
+// announce opens a connection that promises a Produce of size bytes and sends the first sent of them.
+func (r *rig) announce(clientID string, size, sent int) *rawClient {
 	r.t.Helper()
-	nc, err := net.Dial("tcp", r.addr)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { nc.Close() })
-	b := make([]byte, 8)
-	binary.BigEndian.PutUint32(b, uint32(size))
-	binary.BigEndian.PutUint16(b[6:], 9)
-	if _, err := nc.Write(b); err != nil {
-		r.t.Fatal(err)
-	}
-	return nc
+	b := binary.BigEndian.AppendUint32(nil, uint32(size))
+	b = append(b, 0, 0, 0, 9, 0, 0, 0, 1, 0, byte(len(clientID)))
+	b = append(b, clientID...)
+	c := r.dial()
+	c.write(append(b, make([]byte, max(4+sent-len(b), 0))...))
+	return c
+}
+
+// hold takes n of a pool for a client id at the tests' address, and never gives way.
+func (r *rig) hold(pool *fair.Pool, clientID string, n int64) *fair.Hold {
+	member := r.srv.opts.Clients.Join(fair.Identity{ClientID: clientID, Host: netip.MustParseAddr("127.0.0.1")}, nil)
+	h := pool.Hold(member.Client, nil)
+	h.Force(n)
+	r.t.Cleanup(h.Release)
+	return &h
+}
+
+func (r *rig) awaitLine(pool *fair.Pool, n int) {
+	r.t.Helper()
+	testwait.True(r.t, fmt.Sprint(n, " wait for ", pool.Name), func() bool { return pool.Stats().Waiting == n })
 }
 
 func heap() uint64 {
@@ -45,50 +53,46 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// TestManyAnnouncements: connections that announce far more than the node has
-// memory for hold no more than the bound, and small requests pass them by.
+// Connections that announce far more than the node has memory for hold only what has arrived.
 func TestManyAnnouncements(t *testing.T) {
-	const conns, limit = 500, 256 << 20
-	r := newRig(t, func(o *Options) { o.Limits.MaxRequestMemory = limit })
+	const conns, step = 500, 2 * readBuffer
+	r := newRig(t, nil)
 	r.back.mustCreate("t", 1)
-	before := heap()
 	for range conns {
-		r.announce(100 << 20)
+		r.announce("slow", 100<<20, 0)
+		r.announce("slow", 100<<20, readBuffer)
 	}
-	testwait.True(t, "all but two wait", func() bool {
-		r.srv.requests.mu.Lock()
-		defer r.srv.requests.mu.Unlock()
-		return len(r.srv.requests.waiting) == conns-2
-	})
-	c := r.dial()
-	ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 3)
-	ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
-	// A small Produce is the only one of its connection: it passes too.
-	resp := ask[*kmsg.ProduceResponse](c, produceReq("t", [16]byte{}, 0, -1, testBatch(1000)), 9)
-	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
-		t.Fatalf("produce: error %d", code)
+	testwait.True(t, "all have begun", func() bool { return r.srv.requests.Stats().Used == conns*step })
+	resp := ask[*kmsg.ProduceResponse](r.dial(), produceReq("t", [16]byte{}, 0, -1, testBatch(1_000_000)), 9)
+	wantCode(t, "produce", resp.Topics[0].Partitions[0].ErrorCode, nil)
+	if stats := r.srv.requests.Stats(); stats.Waits > 0 || stats.Peak > conns*step+1<<20 {
+		t.Errorf("%+v", stats)
 	}
-	used, peak := r.srv.requests.inUse()
-	t.Logf("%d connections announce 100 MiB each: %d MiB in use, peak %d, limit %d; heap %d MiB more",
-		conns, used>>20, peak>>20, limit>>20, int64(heap()-before)>>20)
-	if used > limit || peak > limit {
-		t.Errorf("%d bytes in use, peak %d, above the limit of %d", used, peak, limit)
-	}
+}
+
+// unserved returns a connection without a reader and a writer.
+func (r *rig) unserved() *conn {
+	c := newConn(r.srv, Listener{Name: "default"}, sinkConn{}, func() {})
+	c.login.caller.Store(&auth.Caller{Principal: auth.Anonymous})
+	c.join()
+	return c
 }
 
 // TestAnsweredAreNotCounted: a client may ask again as soon as it has its
 // response. That the writer has not come round to counting the request off does
 // not make the next one wait for memory like a second one.
 func TestAnsweredAreNotCounted(t *testing.T) {
-	q := newQueue(2, 1<<20, &outgoing{limit: 1 << 20})
+	r := newRig(t, func(o *Options) { o.Limits.MaxPendingRequests = 2 })
+	c := r.unserved()
+	q := c.queue
 	for range 3 {
-		if !q.reserve(t.Context(), 100) {
+		if !q.reserve(t.Context(), 100, c.client()) {
 			t.Fatal("no room")
 		}
 		if n := q.unanswered(); n != 1 {
 			t.Fatalf("%d requests are unanswered, want this one", n)
 		}
-		x := &exchange{size: 100}
+		x := c.newExchange(&requestHead{api: r.srv.apis.find(produceKey), size: 100})
 		q.push(x)
 		q.complete(x)
 		xs, _ := q.take(nil, 1)
@@ -108,18 +112,15 @@ func TestSlowHoldersAreCutOff(t *testing.T) {
 		o.Limits.ContendedTimeout = 20 * time.Millisecond
 	})
 	r.back.mustCreate("t", 1)
-	for range 4 {
-		r.announce(8 << 20)
-	}
-	testwait.True(t, "memory is taken", func() bool { used, _ := r.srv.requests.inUse(); return used == 8<<20 })
+	stalled := r.announce("raw", 8<<20, 5<<20)
+	testwait.True(t, "memory is taken", func() bool { return r.srv.requests.Stats().Used == 8<<20 })
 	c := r.dial()
 	resp := ask[*kmsg.ProduceResponse](c, produceReq("t", [16]byte{}, 0, -1, testBatch(2<<20)), 9)
 	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
 		t.Fatalf("produce: error %d", code)
 	}
-	if !strings.Contains(r.logs.String(), "stalled after 4") {
-		t.Errorf("logged %q", r.logs.String())
-	}
+	stalled.closed()
+	testwait.True(t, "it is logged", func() bool { return strings.Contains(r.logs.String(), "kafka-requests is used up") })
 }
 
 // TestLargeRequestsTakeTurns: many requests that do not fit together are all
@@ -140,8 +141,8 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	testwait.True(t, "all memory is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
-	if _, peak := r.srv.requests.inUse(); peak > limit {
+	testwait.True(t, "all memory is given back", func() bool { return r.srv.requests.Stats().Used == 0 })
+	if peak := r.srv.requests.Stats().Peak; peak > limit/2+limit/4+4_000_000 { // half read, the reserve, and the largest
 		t.Errorf("peak %d, limit %d", peak, limit)
 	}
 }
@@ -158,11 +159,11 @@ func TestBatchesUnderWayAreCounted(t *testing.T) {
 	testwait.True(t, "the batch is handed over", func() bool { return p.heldCount() == 1 })
 	c.nc.Close()
 	testwait.True(t, "the connection has ended", func() bool { return len(r.srv.open()) == 0 })
-	if used, _ := r.srv.requests.inUse(); used < 500_000 {
+	if used := r.srv.requests.Stats().Used; used < 500_000 {
 		t.Fatalf("%d bytes are counted while a batch of 500,000 is under way", used)
 	}
 	p.commit()
-	testwait.True(t, "it is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
+	testwait.True(t, "it is given back", func() bool { return r.srv.requests.Stats().Used == 0 })
 }
 
 // keepingBackend has one partition, which keeps batches as it gets them, as the log does.
@@ -210,32 +211,6 @@ func TestRefusedBatchesAreNotKept(t *testing.T) {
 	}
 }
 
-// TestWaitersLeave: a connection that waits for memory ends when the server
-// closes, and its claim does not hold up others.
-func TestWaitersLeave(t *testing.T) {
-	b := &incoming{limit: 10}
-	if _, ok := b.acquire(t.Context(), nil, 8); !ok {
-		t.Fatal("no room in an empty budget")
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	gone := make(chan bool)
-	go func() { _, ok := b.acquire(ctx, nil, 10); gone <- ok }()
-	testwait.True(t, "one waits", b.contended)
-	got := make(chan bool)
-	go func() { _, ok := b.acquire(t.Context(), nil, 2); got <- ok }()
-	testwait.True(t, "two wait", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.waiting) == 2 })
-	cancel()
-	if <-gone {
-		t.Fatal("granted after it was cancelled")
-	}
-	if !<-got {
-		t.Fatal("the one behind was not granted")
-	}
-	if used, _ := b.inUse(); used != 10 {
-		t.Fatalf("%d in use, want 10", used)
-	}
-}
-
 // TestSlowFetchers: many clients that ask for 50 MiB and do not read hold no
 // more than the bound, and one that does read is served meanwhile.
 func TestSlowFetchers(t *testing.T) {
@@ -280,10 +255,10 @@ func TestSlowFetchers(t *testing.T) {
 			b = b[binary.BigEndian.Uint32(b[8:])+12:]
 		}
 	}
-	used, peak := r.srv.outgoing.inUse()
+	used, peak := r.srv.responses.Stats().Used, r.srv.responses.Stats().Peak
 	t.Logf("%d connections fetch 50 MiB each and do not read: %d MiB in use, peak %d, limit %d; heap %d MiB more (before: %d)",
 		conns, used>>20, peak>>20, limit>>20, (int64(heap())-int64(before))>>20, before>>20)
-	if peak > limit+1<<20 {
+	if peak > limit+limit/4+1<<20 {
 		t.Errorf("peak %d is above the limit of %d", peak, limit)
 	}
 	if used == 0 {
@@ -316,7 +291,7 @@ func TestStalledFetchers(t *testing.T) {
 			testwait.True(t, "all have looked", func() bool { return p.lentCount() >= stalled })
 			req.MaxWaitMillis = 10
 			if resp := ask[*kmsg.FetchResponse](r.dial(), req, 12); len(resp.Topics[0].Partitions[0].RecordBatches) == 0 {
-				used, _ := r.srv.outgoing.inUse()
+				used := r.srv.responses.Stats().Used
 				t.Errorf("nothing came while others hold %d MiB", used>>20)
 			}
 		})
@@ -390,12 +365,10 @@ func TestScannerIsQuiet(t *testing.T) {
 // gives back the request's memory once, when the last batch has let go of it.
 func TestLeaseIsGivenBackOnce(t *testing.T) {
 	for _, before := range []bool{true, false} {
-		b := &incoming{limit: 100}
-		n, ok := b.acquire(t.Context(), nil, 60)
-		if !ok {
-			t.Fatal("no room")
-		}
-		l, q := newLease(b, n), newQueue(2, 1<<20, &outgoing{limit: 1 << 20})
+		c := newRig(t, nil).unserved()
+		b, q := c.srv.requests, c.queue
+		l := c.newLease(freeRequest + 1)
+		l.memory.Force(60)
 		if before {
 			q.close()
 		}
@@ -405,11 +378,11 @@ func TestLeaseIsGivenBackOnce(t *testing.T) {
 		}
 		l.hold() // a batch of the request
 		l.drop() // the reader has done its part
-		if used, _ := b.inUse(); used != 60 {
+		if used := b.Stats().Used; used != 60 {
 			t.Errorf("closed before: %t: %d bytes are counted while a batch is under way", before, used)
 		}
 		l.drop()
-		if used, _ := b.inUse(); used != 0 {
+		if used := b.Stats().Used; used != 0 {
 			t.Errorf("closed before: %t: %d bytes are counted in the end", before, used)
 		}
 	}

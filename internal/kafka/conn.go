@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
@@ -33,6 +35,9 @@ type conn struct {
 	queue    *queue
 	draining atomic.Bool
 	stop     chan struct{} // closed when draining starts: parked fetches answer now
+	// open ends when the connection drains or is aborted, and with it all waits for memory and quotas.
+	open     context.Context
+	endWaits context.CancelFunc
 
 	librdkafka atomic.Bool // the client is made of it, as it says
 
@@ -47,10 +52,22 @@ type conn struct {
 	wg        sync.WaitGroup
 
 	// See places.go.
-	awaited      atomic.Int64               // Server.uptime since which the client's bytes are due, or 0
-	strangerFrom atomic.Pointer[netip.Addr] // its address while it counts among the strangers
-	displaced    bool                       // under Server.mu
-	progress     int                        // bytes towards minProgress; belongs to the reader
+	awaited         atomic.Int64 // Server.uptime since which the client's bytes are due, or 0
+	used            atomic.Int64 // Server.uptime of its last request
+	place, newcomer fair.Hold
+	placed, welcome bool // it has a place; it may keep that; both belong to the reader
+	host            hostState
+	progress        int // bytes towards minProgress; belongs to the reader
+
+	// See owner.go.
+	member        atomic.Pointer[fair.Member]
+	software      atomic.Pointer[software]
+	joinedAs      *auth.Caller // belongs to the reader
+	behindGateway netip.Addr   // belongs to the reader
+
+	unread      atomic.Bool  // the client has taken nothing for Limits.ContendedTimeout
+	inLineSince atomic.Int64 // Server.uptime since which its fetches have found no room, or 0
+	pausedUntil atomic.Int64 // Server.uptime that the client was last told to wait for, or 0
 
 	login    login
 	commits  commitSeries
@@ -62,17 +79,21 @@ type conn struct {
 }
 
 func newConn(s *Server, l Listener, nc net.Conn, cancel context.CancelFunc) *conn {
-	return &conn{
+	c := &conn{
 		srv: s, serial: s.accepted.Add(1), listener: l.Name, advertised: l.Advertised, nc: nc, remote: nc.RemoteAddr().String(), cancel: cancel,
-		queue: newQueue(s.opts.Limits.MaxPendingRequests, int64(s.opts.Limits.MaxPendingBytes), s.outgoing),
+		queue: newQueue(s.opts.Limits.MaxPendingRequests, int64(s.opts.Limits.MaxPendingBytes), s.responses),
 		stop:  make(chan struct{}), login: login{anonymous: l.Anonymous, plaintext: l.PlaintextMechanisms},
 	}
+	c.open, c.endWaits = context.WithCancel(context.Background())
+	addr, _ := netip.ParseAddrPort(c.remote) // a pipe has none
+	c.host.addr = addr.Addr().Unmap().WithZone("")
+	return c
 }
 
 // serve runs the connection until it ends and waits for all it started.
 func (c *conn) serve(ctx context.Context) {
 	if f := c.srv.opts.Forward; f != nil {
-		c.session = f.Open(ForwardClient{Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp, Caller: c.login.caller.Load})
+		c.session = f.Open(c.forwardClient())
 	}
 	c.wg.Go(c.write)
 	err := c.read(ctx)
@@ -104,6 +125,7 @@ func (c *conn) drain() {
 	c.stopOnce.Do(func() {
 		c.draining.Store(true)
 		close(c.stop)
+		c.endWaits()
 		c.queue.drain() // frees a reader that waits for room
 		c.nc.SetReadDeadline(time.Unix(1, 0))
 	})
@@ -117,114 +139,13 @@ func (c *conn) abort(cause error) {
 			c.cause = *first
 		}
 		c.cancel()
+		c.endWaits()
 		c.queue.close()
 		if c.settled.Load() {
 			orderly(c.nc)
 		}
 		c.nc.Close()
 	})
-}
-
-// read takes requests off the connection and starts them, in order.
-func (c *conn) read(ctx context.Context) error {
-	if err := c.greet(ctx); err != nil {
-		return err
-	}
-	r := newFrameReader(c)
-	for {
-		size, key, version, err := r.next()
-		if err != nil {
-			return err
-		}
-		a := c.srv.apis.find(key)
-		if a == nil {
-			return badFramef("request with unknown API key %d (ApiVersions lists those that this node has)", key)
-		}
-		if !a.supports(version) && a.key != apiVersionsKey {
-			return badFramef("%s version %d is not supported, only %d to %d", a.name, version, a.min, a.max)
-		}
-		if err := c.admit(ctx, a, size); err != nil {
-			return err
-		}
-		if size > a.maxFrame(&c.srv.opts.Limits) {
-			return badFramef("%s request of %d bytes, at most %d are taken", a.name, size, a.maxFrame(&c.srv.opts.Limits))
-		}
-		if !c.queue.reserve(ctx, size) {
-			return errStopped
-		}
-		c.expectBytes()
-		l, err := c.lease(ctx, r, a, size)
-		if err != nil {
-			return err
-		}
-		if err := c.request(ctx, r, a, version, size, l); err != nil {
-			return err
-		}
-		if err := c.continueLogin(ctx, r); err != nil {
-			return err
-		}
-	}
-}
-
-// request reads one request, whose size has been reserved, and starts it. It
-// takes the lease over.
-func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int16, size int, l *lease) (err error) {
-	defer l.drop()
-	var (
-		frame  []byte
-		pooled *[]byte
-	)
-	if !a.poolsFrame() || size > maxPooled {
-		frame = make([]byte, 0, min(size, frameStep))
-	} else {
-		pooled = buffers.get(size)
-		frame = *pooled
-	}
-	if frame, err = r.body(frame, size); err != nil {
-		return err
-	}
-	c.gotRequest()
-	x := &exchange{
-		conn: c, api: a, version: version, flexible: a.flexible(version), size: size,
-		started: c.srv.now(), lease: l, caller: c.login.caller.Load(),
-	}
-	m := c.srv.metrics
-	m.received.Add(float64(size + 4))
-	a.requests.Inc()
-
-	correlation, clientID, tags, body, err := parseHeader(frame, x.flexible && a.supports(version))
-	if err != nil {
-		return err
-	}
-	x.correlation = correlation
-	if c.clientID != string(clientID) {
-		if err := c.setClientID(clientID); err != nil {
-			return err
-		}
-	}
-	x.clientID = c.clientID
-	if c.srv.opts.Tracer != nil {
-		x.readParent(tags)
-	}
-	if !a.supports(version) { // ApiVersions only, see read
-		c.queue.push(x)
-		replyUnsupportedApiVersions(x)
-		return nil
-	}
-	req, err := decode(a, version, x.flexible, body)
-	if err != nil {
-		return err
-	}
-	if pooled != nil {
-		*pooled = frame
-		buffers.put(pooled)
-	}
-	if administrative(a, req) {
-		x.change = req
-	}
-	c.queue.push(x)
-	x.throttled(ctx, func() { a.handle(ctx, x, req) })
-	return nil
 }
 
 // write sends answered exchanges, in order, until the queue is over. When it
@@ -245,6 +166,9 @@ func (c *conn) write() {
 		for _, x := range xs {
 			bufs = x.out.appendTo(bufs)
 		}
+		if xs[0].probed && len(bufs) > 0 {
+			bufs[0] = bufs[0][1:]
+		}
 		settles := !c.settled.Load() && slices.ContainsFunc(xs, (*exchange).settles)
 		if settles {
 			c.settled.Store(true)
@@ -261,6 +185,9 @@ func (c *conn) write() {
 		for _, x := range xs {
 			x.api.latency.Observe(now.Sub(x.started).Seconds())
 			x.endTrace(now)
+			if !c.inside {
+				x.client.Sent.Add(int64(x.out.size))
+			}
 			if c.srv.opts.LogRequests {
 				c.logRequest(x, now)
 			}
@@ -298,7 +225,7 @@ func (c *conn) send(bufs [][]byte) error {
 	return nil
 }
 
-// sendStep gives up early on a client that takes nothing while others need its memory.
+// sendStep notes when a client takes nothing, so that it gives way if others need its memory.
 func (c *conn) sendStep(part net.Buffers) error {
 	limits := &c.srv.opts.Limits
 	for left := limits.StallTimeout; ; {
@@ -308,7 +235,9 @@ func (c *conn) sendStep(part net.Buffers) error {
 		}
 		written, err := tlsnet.WriteBuffers(c.nc, &part)
 		c.srv.metrics.sent.Add(float64(written))
-		if left -= wait; !errors.Is(err, os.ErrDeadlineExceeded) || left <= 0 || written == 0 && c.srv.outgoing.tight() {
+		c.unread.Store(err != nil && written == 0)
+		left -= wait
+		if !errors.Is(err, os.ErrDeadlineExceeded) || left <= 0 {
 			return err
 		}
 	}
@@ -319,5 +248,5 @@ func (c *conn) sendStep(part net.Buffers) error {
 func ordinary(err error) bool {
 	return err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errStopped) ||
 		errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
-		errors.Is(err, context.Canceled)
+		errors.Is(err, context.Canceled) || errors.Is(err, errClientGone) || errors.Is(err, errFull)
 }

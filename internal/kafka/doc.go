@@ -18,11 +18,12 @@
 //
 // # A request's way
 //
-//  1. One reader per connection takes a frame (frame.go), which grows as its
-//     bytes arrive: a length alone allocates at most 1 MiB. It waits first
-//     until the connection's pending requests are within their bounds, in
-//     count and in bytes, and the node has memory for it (budget.go); unread
-//     bytes in the socket are the back-pressure.
+//  1. One reader per connection (reader.go) looks at the beginning of a frame
+//     (frame.go) and learns whose it is (owner.go). It waits for the client's
+//     quota (throttle_wait.go), and until the connection's pending requests are
+//     within their bounds, in count and in bytes. Then it reads the frame, whose
+//     memory grows as its bytes arrive (lease.go). Unread bytes in the socket
+//     are the back-pressure.
 //     On a secured listener the client must have logged in (login.go).
 //  2. The body's shape is checked against a schema (shape.go) before kmsg
 //     decodes it: kmsg believes array counts and tag counts, and a frame of
@@ -57,16 +58,13 @@
 //
 // # Locks
 //
-// queue.mu, produceOp.mu, gather.mu and Server.mu are leaves, and below queue.mu comes
-// outgoing.mu; budget.mu stands alone: no backend call, no write
+// queue.mu, produceOp.mu, gather.mu and Server.mu are leaves: no backend call, no write
 // and no other lock is taken under them.
 //
 // # Without room
 //
-// A new connection replaces one that has kept the server waiting for a second: for the next step of its login, its
-// first request, or the next KiB of a request. When requests have waited a second for memory, those of up to 2 MiB
-// that arrive completely pass the others. They use up to half of the request memory in addition. Two listings of
-// all groups or transactional ids run at a time, and others wait.
+// Owners share connections (places.go), the memory of requests (lease.go) and of responses (grant.go), and the two
+// turns for listings (listings.go) by the rules of package fair.
 //
 // # Non-obvious
 //

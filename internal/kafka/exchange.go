@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 // exchange is one request and its response.
@@ -25,27 +26,42 @@ type exchange struct {
 	caller      *auth.Caller  // nil before the login
 	change      kmsg.Request  // for the audit log; nil if the API changes nothing
 	throttle    time.Duration // for the response; written before the handler answers
-	started     time.Time
+	started     time.Time     // at the request's first byte
+	client      *fair.Client
+	probed      bool                      // the response's first byte has been sent: gone.go
 	lease       *lease                    // of the request's bytes; nil: not counted
 	produce     atomic.Pointer[produceOp] // nil for other requests
 	parent      *trace.SpanContext        // of the request, if it was sent with one
+
+	memory   fair.Hold    // of the response
+	answered atomic.Int64 // Server.uptime, or 0
 
 	// out is set before queue.complete and read after queue.take.
 	out   response
 	ready bool // under queue.mu
 }
 
+func (c *conn) newExchange(h *requestHead) *exchange {
+	x := &exchange{
+		conn: c, api: h.api, version: h.version, flexible: h.api.flexible(h.version), size: h.size,
+		started: h.arrived, caller: c.login.caller.Load(), client: c.client(), clientID: c.clientID,
+	}
+	x.memory = c.srv.responses.Hold(x.client, (*unsent)(x))
+	return x
+}
+
 // fromOwnClient reports whether a command or a mirror has sent the request. Their client ids have had
 // this prefix in every release, and gateways pass it on.
-func (x *exchange) fromOwnClient() bool { return strings.HasPrefix(x.clientID, "raftsman-") }
+func (x *exchange) fromOwnClient() bool { return ownClientID(x.clientID) }
+
+func ownClientID(id string) bool { return strings.HasPrefix(id, "raftsman-") }
 
 // response is an encoded frame: pieces of head, a pooled buffer, with slices
 // of the log between them. The zero response is no response at all.
 type response struct {
-	head    *[]byte
-	cuts    []cut // ordered by at
-	size    int
-	counted int // bytes of it in the server's outgoing memory
+	head *[]byte
+	cuts []cut // ordered by at
+	size int
 }
 
 // cut is data that goes out before head[at].
@@ -83,10 +99,9 @@ func (r *response) release() {
 }
 
 // giveBack releases the response and uncounts it.
-func (x *exchange) giveBack(o *outgoing) {
-	n := x.out.counted
+func (x *exchange) giveBack() {
 	x.out.release()
-	o.add(-n)
+	x.memory.Release()
 }
 
 // begin starts a response frame: room for its length, then its header.
@@ -108,10 +123,13 @@ func (x *exchange) finish(head *[]byte, cuts []cut) {
 		size += c.data.Len()
 	}
 	binary.BigEndian.PutUint32(*head, uint32(size-4))
-	// Data was counted before it was read.
-	o := x.conn.srv.outgoing
-	o.add(len(*head))
-	x.out = response{head: head, cuts: cuts, size: size, counted: size}
+	if x.probed && (*head)[0] != 0 {
+		x.conn.abort(errProbed)
+	}
+	x.memory.Resize(int64(size))
+	x.answered.Store(x.conn.srv.uptime())
+	x.lease.enter(leaseWaiting)
+	x.out = response{head: head, cuts: cuts, size: size}
 	x.conn.queue.complete(x)
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -44,6 +45,23 @@ type ForwardClient struct {
 	HangUp func(error)
 	// Caller is who has logged in. It is not nil once a request has been started.
 	Caller func() *auth.Caller
+	// Identity is that of the last request.
+	Identity func() fair.Identity
+	// Software is what the client has said in ApiVersions, or empty.
+	Software func() (name, version string)
+}
+
+func (c *conn) forwardClient() ForwardClient {
+	return ForwardClient{
+		Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp, Caller: c.login.caller.Load,
+		Identity: func() fair.Identity { return c.client().Identity },
+		Software: func() (name, version string) {
+			if s := c.software.Load(); s != nil {
+				return s.name, s.version
+			}
+			return "", ""
+		},
+	}
 }
 
 // ForwardSession takes the requests of one connection.
@@ -71,14 +89,29 @@ func (s *Server) forward(ctx context.Context, x *exchange, req kmsg.Request) {
 // ClientID is that of the request's header.
 func (c *Call) ClientID() string { return c.x.clientID }
 
+// Client is whose request it is.
+func (c *Call) Client() *fair.Client { return c.x.client }
+
+// OnGiveWay sets what answers the request early when another owner needs its memory. yield must not block, and
+// may be called after the answer. Without it, or if the request stays unanswered, the connection is closed.
+func (c *Call) OnGiveWay(yield func()) { c.x.lease.onGiveWay(yield) }
+
 // Parent is the span that the request was sent in; invalid if there is none.
 func (c *Call) Parent() trace.SpanContext { return c.x.parentSpan() }
 
 // Started is when the request had arrived.
 func (c *Call) Started() time.Time { return c.x.started }
 
-// Reply answers.
-func (c *Call) Reply(resp kmsg.Response) { c.x.reply(resp) }
+// Reply answers. The connection pauses for the throttle time of a Produce or Fetch.
+func (c *Call) Reply(resp kmsg.Response) {
+	switch resp := resp.(type) {
+	case *kmsg.ProduceResponse:
+		c.x.tell(millis(resp.ThrottleMillis))
+	case *kmsg.FetchResponse:
+		c.x.tell(millis(resp.ThrottleMillis))
+	}
+	c.x.reply(resp)
+}
 
 // ReplyBody answers with a body that is encoded in the request's version. It is
 // copied.
@@ -115,7 +148,7 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 	head := c.x.begin()
 	e := encoder{b: *head, flexible: c.x.flexible}
 	var cuts []cut
-	held := 0
+	c.x.tell(millis(resp.ThrottleMillis))
 	e.i32(resp.ThrottleMillis)
 	if v >= 7 {
 		e.i16(resp.ErrorCode)
@@ -135,7 +168,6 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 			e.fetched(v, p)
 			if n := len(p.RecordBatches); n > 0 {
 				cuts = append(cuts, cut{len(e.b), &pieces{bytes: [][]byte{p.RecordBatches}, size: n}})
-				held += n
 			}
 			if p.DivergingEpoch.Epoch >= 0 || p.DivergingEpoch.EndOffset >= 0 {
 				e.tags(1)
@@ -167,7 +199,6 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 	} else {
 		release()
 	}
-	c.x.conn.srv.outgoing.add(held)
 	c.x.finish(head, cuts)
 }
 

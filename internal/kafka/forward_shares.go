@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -34,11 +35,14 @@ func (c *ShareCall) forward(ctx context.Context) error {
 // ClientID is that of the request's header.
 func (c *ShareCall) ClientID() string { return c.x.clientID }
 
+// Client is whose request it is.
+func (c *ShareCall) Client() *fair.Client { return c.x.client }
+
 // Partitions are those of the session. The caller must not change them.
 func (c *ShareCall) Partitions() []SharePartition { return c.session.order }
 
 // Throttle tells the client to wait for at least d.
-func (c *ShareCall) Throttle(d time.Duration) { c.x.throttle = max(c.x.throttle, d) }
+func (c *ShareCall) Throttle(d time.Duration) { c.x.tell(d) }
 
 // Deliver adds a node's records to the response, which uses their bytes until it calls release.
 func (c *ShareCall) Deliver(p SharePartition, from *kmsg.ShareFetchResponseTopicPartition, release func()) {
@@ -50,5 +54,4 @@ func (c *ShareCall) Deliver(p SharePartition, from *kmsg.ShareFetchResponseTopic
 		r.Ranges = append(r.Ranges, share.Range{First: a.FirstOffset, End: a.LastOffset + 1, Deliveries: a.DeliveryCount})
 	}
 	r.Err, r.records = nil, &pieces{[][]byte{from.Records}, len(from.Records), release}
-	c.s.outgoing.add(len(from.Records))
 }

@@ -93,9 +93,10 @@ func TestReplyFetch(t *testing.T) {
 			}
 			resp.Topics = append(resp.Topics, rt)
 		}
-		c := newConn(r.srv, Listener{Name: "default"}, sinkConn{}, func() {})
+		c := r.unserved()
 		a := r.srv.apis.find(1)
-		x := &exchange{conn: c, api: a, version: v, flexible: a.flexible(v), correlation: 3}
+		x := c.newExchange(&requestHead{api: a, version: v})
+		x.correlation = 3
 		c.queue.push(x)
 		released := 0
 		(&Call{x: x}).ReplyFetch(resp, func() { released++ })
@@ -104,8 +105,8 @@ func TestReplyFetch(t *testing.T) {
 		if want := resp.AppendTo(nil); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("version %d: %v\n%x\n%x", v, err, got, want)
 		}
-		x.giveBack(r.srv.outgoing)
-		if used, _ := r.srv.outgoing.inUse(); used != 0 || released != 1 {
+		x.giveBack()
+		if used := r.srv.responses.Stats().Used; used != 0 || released != 1 {
 			t.Errorf("version %d: released %d times, %d bytes are counted", v, released, used)
 		}
 	}

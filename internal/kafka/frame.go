@@ -16,8 +16,9 @@ import (
 
 const (
 	readBuffer = 16 << 10
-	frameStep  = 1 << 20 // allocated for a frame before its bytes have arrived
-	minFrame   = 10      // key, version, correlation, client id
+	frameStep  = 1 << 20 // the most that is allocated for a frame before its bytes have arrived
+	quickFrame = 100 * time.Millisecond
+	minFrame   = 10 // key, version, correlation, client id
 )
 
 // badFrame is an error that is the peer's fault: it is logged and the
@@ -37,8 +38,8 @@ type frameReader struct {
 	nc   net.Conn
 	br   *bufio.Reader
 	conn *conn
-	// ahead is the beginning of the next frame, if readAhead has taken it.
-	ahead []byte
+	// quick: the last large frame arrived within quickFrame, so the next gets frameStep bytes at once.
+	quick bool
 }
 
 func newFrameReader(c *conn) *frameReader {
@@ -129,74 +130,98 @@ func (r *frameReader) deadline(d time.Duration) error {
 	return nil
 }
 
-// body reads a frame of size bytes into dst, which is empty, and returns it.
-// dst grows as bytes arrive.
-func (r *frameReader) body(dst []byte, size int) ([]byte, error) {
-	if r.ahead != nil {
-		dst, r.ahead = append(dst, r.ahead[4:]...), nil
-	} else if _, err := r.br.Discard(4); err != nil {
+// peek waits for as much of a frame as the buffer holds, and returns that without the length.
+func (r *frameReader) peek(size int) ([]byte, error) {
+	want := min(4+size, readBuffer)
+	if r.br.Buffered() < want {
+		if err := r.deadline(r.conn.srv.opts.Limits.StallTimeout); err != nil {
+			return nil, err
+		}
+		r.conn.gotBytes(r.br.Buffered())
+	}
+	for have := r.br.Buffered(); have < want; have = r.br.Buffered() {
+		if _, err := r.br.Peek(have + 1); err != nil {
+			return nil, r.incomplete(err, have-4, size)
+		}
+		r.conn.gotBytes(r.br.Buffered() - have)
+	}
+	b, err := r.br.Peek(want)
+	return b[4:], err
+}
+
+// body reads a frame of size bytes into dst, which is empty, and returns it. dst and the lease grow as bytes arrive.
+func (r *frameReader) body(dst []byte, size int, l *lease) ([]byte, error) {
+	if _, err := r.br.Discard(4); err != nil {
 		return dst, err
 	}
-	for len(dst) < size {
-		if len(dst) == cap(dst) {
-			grown := make([]byte, len(dst), min(size, max(2*len(dst), frameStep)))
-			copy(grown, dst)
-			dst = grown
+	step := 2 * readBuffer
+	if size > step {
+		if r.quick {
+			step = frameStep
 		}
-		end := min(size, cap(dst), len(dst)+frameStep)
-		n, err := r.piece(dst[len(dst):end])
+		began := time.Now()
+		defer func() { r.quick = time.Since(began) < quickFrame }()
+	}
+	for paid := 0; len(dst) < size; {
+		var err error
+		if len(dst) == paid {
+			if paid, err = l.cover(paid, min(size, max(2*paid, step)), size); err != nil {
+				return dst, err
+			}
+		}
+		if cap(dst) < paid {
+			dst = append(make([]byte, 0, paid), dst...)
+		}
+		n, err := r.piece(dst[len(dst):min(paid, len(dst)+frameStep)])
 		dst = dst[:len(dst)+n]
-		switch {
-		case err == nil:
-		case errors.Is(err, io.EOF):
-			return dst, badFramef("connection closed after %d of a request's %d bytes", len(dst), size)
-		case errors.Is(err, os.ErrDeadlineExceeded) && !r.conn.draining.Load():
-			return dst, badFramef("request of %d bytes stalled after %d", size, len(dst))
-		default:
-			return dst, err
+		if err != nil {
+			return dst, r.incomplete(err, len(dst), size)
 		}
 	}
 	return dst, nil
 }
 
-// piece fills p, which is at most frameStep long, within the stall timeout, or
-// the contended one while others wait for the memory that this request holds.
+// incomplete says what a client did wrong whose frame of size bytes has ended after have.
+func (r *frameReader) incomplete(err error, have, size int) error {
+	switch {
+	case errors.Is(err, io.EOF):
+		return badFramef("connection closed after %d of a request's %d bytes", have, size)
+	case errors.Is(err, os.ErrDeadlineExceeded) && !r.conn.draining.Load():
+		return badFramef("request of %d bytes stalled after %d", size, have)
+	}
+	return err
+}
+
+// piece fills p, which is at most frameStep long, within the stall timeout.
 func (r *frameReader) piece(p []byte) (n int, err error) {
-	stall, contended := r.conn.srv.opts.Limits.StallTimeout, r.conn.srv.opts.Limits.ContendedTimeout
-	begun := time.Now()
-	for n < len(p) {
-		if r.br.Buffered() == 0 {
-			left := stall - time.Since(begun)
-			if err := r.deadline(min(left, contended)); err != nil {
-				return n, err
-			}
-		}
-		k, err := r.br.Read(p[n:])
+	if r.br.Buffered() < len(p) {
+		err = r.deadline(r.conn.srv.opts.Limits.StallTimeout)
+	}
+	for n < len(p) && err == nil {
+		var k int
+		k, err = r.br.Read(p[n:])
 		n += k
 		r.conn.gotBytes(k)
-		if errors.Is(err, os.ErrDeadlineExceeded) && !r.conn.draining.Load() {
-			took := time.Since(begun)
-			if took < stall && (took < contended || !r.conn.srv.requests.contended()) {
-				continue
-			}
-		}
-		if err != nil {
-			return n, err
-		}
 	}
-	return n, nil
+	return n, err
+}
+
+// splitClientID returns the client id of a frame and what follows it, unless the frame ends before that.
+func splitClientID(frame []byte) (clientID, rest []byte, ok bool) {
+	n := max(int(int16(binary.BigEndian.Uint16(frame[8:]))), 0)
+	rest = frame[minFrame:]
+	if n > len(rest) {
+		return nil, nil, false
+	}
+	return rest[:n], rest[n:], true
 }
 
 // parseHeader splits a frame behind its header and checks the header's tags.
 func parseHeader(frame []byte, flexible bool) (correlation int32, clientID, tags, body []byte, err error) {
 	correlation = int32(binary.BigEndian.Uint32(frame[4:]))
-	n := int(int16(binary.BigEndian.Uint16(frame[8:])))
-	body = frame[minFrame:]
-	if n > len(body) {
-		return 0, nil, nil, nil, badFramef("client id of %d bytes in a frame of %d", n, len(frame))
-	}
-	if n > 0 {
-		clientID, body = body[:n], body[n:]
+	clientID, body, ok := splitClientID(frame)
+	if !ok {
+		return 0, nil, nil, nil, badFramef("client id of %d bytes in a frame of %d", binary.BigEndian.Uint16(frame[8:]), len(frame))
 	}
 	if flexible {
 		w := walker{src: body, flexible: true, most: maxElements}

@@ -41,7 +41,10 @@ func serveBytes(s *Server, data []byte) {
 		client.Close()
 	}()
 	ctx, cancel := context.WithCancel(context.Background())
-	newConn(s, Listener{Name: "default"}, server, cancel).serve(ctx)
+	c := newConn(s, Listener{Name: "default"}, server, cancel)
+	c.enter()
+	defer c.leave()
+	c.serve(ctx)
 }
 
 // Whatever a client sends, nothing panics, and the connection ends when the
@@ -64,8 +67,8 @@ func FuzzConn(f *testing.F) {
 		if took := time.Since(start); took > time.Minute {
 			t.Errorf("took %v", took)
 		}
-		requests, _ := s.requests.inUse()
-		responses, _ := s.outgoing.inUse()
+		requests := s.requests.Stats().Used
+		responses := s.responses.Stats().Used
 		if requests != 0 || responses != 0 {
 			t.Errorf("%d bytes of requests and %d of responses are still counted", requests, responses)
 		}

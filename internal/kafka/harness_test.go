@@ -72,7 +72,7 @@ func newRig(t testing.TB, change func(*Options)) *rig {
 		if err := <-served; err != nil {
 			t.Error("serve:", err)
 		}
-		if n, _ := r.srv.outgoing.inUse(); n != 0 {
+		if n := r.srv.responses.Stats().Used; n != 0 {
 			t.Errorf("%d bytes of responses are still counted", n)
 		}
 	})
@@ -110,6 +110,7 @@ func (r *rig) refused() {
 		r.t.Fatal(err)
 	}
 	defer nc.Close()
+	nc.Write(frameOf(kmsg.NewPtrApiVersionsRequest(), 0, 1)) // it may be closed already
 	(&rawClient{t: r.t, nc: nc, br: bufio.NewReader(nc)}).closed()
 }
 

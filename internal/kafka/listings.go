@@ -13,25 +13,18 @@ const maxListings = 2
 var errResponseMemory = errors.New("no memory for a large response (--kafka-max-response-memory)")
 
 // beginListing waits for a turn to list all groups or transactional ids. Unless it fails, the caller
-// must call endListing.
-func (s *Server) beginListing(ctx context.Context) error {
-	select {
-	case s.listings <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+// must call end.
+func (x *exchange) beginListing(ctx context.Context) (end func(), _ error) {
+	turn := x.conn.srv.listings.Hold(x.client, nil)
+	return turn.Release, turn.Wait(ctx, 1)
 }
 
-func (s *Server) endListing() { <-s.listings }
-
 // overflows reports whether a coordinator's response of a size must be dropped with its connection,
-// because responses take twice their memory already. Clients then ask again.
+// because responses take twice their memory already, and its owner gets none of the reserve. Clients then ask again.
 func (x *exchange) overflows(size int) bool {
 	s := x.conn.srv
 	if size <= maxPooled || !x.api.grouped || s.backend == nil {
 		return false
 	}
-	used, _ := s.outgoing.inUse()
-	return used > 2*s.outgoing.limit
+	return s.responses.Stats().Used > 2*s.responses.Size() && !x.memory.Try(int64(size))
 }

@@ -21,14 +21,14 @@ func TestLargeListingsDoNotPileUp(t *testing.T) {
 	r := newRig(t, func(o *Options) {
 		o.Backend, o.Limits.MaxResponseMemory = longListing{o.Backend.(*memBackend)}, 16<<20
 	})
-	r.srv.outgoing.add(40 << 20)
+	hog := r.hold(r.srv.responses, "raw", 40<<20)
 	for range maxListings + 1 {
 		c := r.dial()
 		ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 9)
 		c.send(kmsg.NewPtrListGroupsRequest(), 4)
 		c.closed()
 	}
-	r.srv.outgoing.add(-40 << 20)
+	hog.Release()
 	if resp := ask[*kmsg.ListGroupsResponse](r.dial(), kmsg.NewPtrListGroupsRequest(), 4); len(resp.Groups) != 100 {
 		t.Errorf("with free memory, %d groups are listed", len(resp.Groups))
 	}

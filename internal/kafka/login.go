@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,11 +19,10 @@ import (
 
 // A client logs in with SASL, or at its first other request with its certificate or as anonymous,
 // where the listener allows that. Until then it gets little: small frames, one at a time, for
-// Limits.LoginTimeout, on a bounded number of connections. A login that has expired or was
+// Limits.LoginTimeout. It takes no place from others. A login that has expired or was
 // revoked ends the connection at its next request.
 const (
-	maxLoginFrame    = 64 << 10
-	maxHostStrangers = 512 // connections of one address that have not logged in
+	maxLoginFrame = 64 << 10
 	// failedLoginDelay slows guessing down, as in Kafka.
 	failedLoginDelay = 100 * time.Millisecond
 )
@@ -47,37 +44,6 @@ type refusedLogin struct{ error }
 
 func (r *refusedLogin) Unwrap() error { return r.error }
 
-// strangers counts the connections that have not logged in.
-type strangers struct {
-	mu     sync.Mutex
-	total  int
-	byHost map[netip.Addr]int
-}
-
-// enter counts a connection in, if there is room or displace ends another one.
-func (s *strangers) enter(host netip.Addr, most int, displace func(sameHost bool) bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if hostFull := s.byHost[host] >= maxHostStrangers; (hostFull || s.total >= most) && !displace(hostFull) {
-		return false
-	}
-	if s.byHost == nil {
-		s.byHost = make(map[netip.Addr]int)
-	}
-	s.total++
-	s.byHost[host]++
-	return true
-}
-
-func (s *strangers) leave(host netip.Addr) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.total--
-	if s.byHost[host]--; s.byHost[host] == 0 {
-		delete(s.byHost, host)
-	}
-}
-
 // greet waits for TLS, and learns what the transport says about the client.
 func (c *conn) greet(ctx context.Context) error {
 	l, o := &c.login, &c.srv.opts
@@ -93,10 +59,6 @@ func (c *conn) greet(ctx context.Context) error {
 		l.caller.Store(new(l.from.Caller(auth.Anonymous, "")))
 		return c.throttleConnection(ctx)
 	}
-	if !c.srv.strangers.enter(l.from.Host, max(o.Limits.MaxConnections/2, 1), c.displaceStranger) {
-		return errors.New("too many connections have not logged in yet")
-	}
-	c.strangerFrom.Store(new(l.from.Host))
 	l.stranger = time.AfterFunc(o.Limits.LoginTimeout, func() { c.abort(&refusedLogin{fmt.Errorf("no login within %v", o.Limits.LoginTimeout)}) })
 	peer, err := tlsnet.PeerOf(c.nc)
 	if ordinary(err) && err != nil {
@@ -108,6 +70,7 @@ func (c *conn) greet(ctx context.Context) error {
 		c.recognize()
 	}
 	if peer.Identity.Role != auth.Client {
+		c.uncountHost()
 		return nil
 	}
 	return c.throttleConnection(ctx)
@@ -118,8 +81,6 @@ func (c *conn) recognize() {
 	if l := &c.login; l.stranger != nil {
 		l.stranger.Stop()
 		l.stranger = nil
-		c.strangerFrom.Store(nil)
-		c.srv.strangers.leave(l.from.Host)
 	}
 }
 
@@ -210,10 +171,10 @@ func (c *conn) continueLogin(ctx context.Context, r *frameReader) error {
 		if err != nil {
 			break // this form has no way to say why
 		}
-		if !c.queue.reserve(ctx, 0) {
+		if !c.queue.reserve(ctx, 0, c.client()) {
 			return errStopped
 		}
-		x := &exchange{conn: c, api: c.srv.apis.find(kmsg.SASLAuthenticate.Int16()), started: c.srv.now()}
+		x := c.newExchange(&requestHead{api: c.srv.apis.find(kmsg.SASLAuthenticate.Int16()), arrived: c.srv.now()})
 		c.queue.push(x)
 		x.finish(new(append(make([]byte, 4, 4+len(reply)), reply...)), nil)
 	}

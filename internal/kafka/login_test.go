@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -193,31 +194,24 @@ func TestTimeBeforeLoginIsBounded(t *testing.T) {
 	})
 }
 
-// Connections that have not logged in get half of all, and leave that half when they do.
-func TestConnectionsBeforeLoginAreBounded(t *testing.T) {
+// Connections that have not logged in take no place from a user, and give theirs to one.
+func TestStrangersGiveWay(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(o *Options) {
 		patientWithStrangers(o)
 		o.Limits.MaxConnections = 4
 	})
-	stranger := func() *rawClient {
-		c := r.dial()
-		ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 0)
-		return c
+	first := r.dialAsAlice()
+	first.served()
+	for range 3 + r.srv.newcomers.Size() {
+		ask[*kmsg.ApiVersionsResponse](r.dial(), kmsg.NewPtrApiVersionsRequest(), 0)
 	}
-	waitFor := func(open int) {
-		testwait.True(t, "a connection has ended", func() bool { return len(r.srv.open()) == open })
-	}
-	first, second := stranger(), stranger()
-	r.refused()
-	waitFor(2)
-	if _, err := first.logIn(aliceLogin.AsSha256Mechanism()); err != nil {
-		t.Fatal(err)
-	}
-	stranger()
-	second.nc.Close()
-	waitFor(2)
-	stranger()
+	testwait.True(t, "a stranger has been idle", func() bool {
+		return slices.ContainsFunc(r.srv.open(), func(c *conn) bool {
+			return c.login.caller.Load() == nil && c.Standing(time.Now()).Idle > 3*fair.KafkaNewcomers.Stale
+		})
+	})
+	r.dialAsAlice().served()
 	first.served()
 }
 
@@ -236,8 +230,8 @@ func FuzzLogin(f *testing.F) {
 		s, back := pipeServer(t)
 		secure(false)(&s.opts)
 		serveBytes(s, data)
-		if stored := len(back.part("t", 0).batches); stored != 0 || s.strangers.total != 0 {
-			t.Errorf("%d batches were stored, and %d connections are still counted", stored, s.strangers.total)
+		if stored := len(back.part("t", 0).batches); stored != 0 || s.connections.Stats().Used != 0 {
+			t.Errorf("%d batches were stored, and %d connections are still counted", stored, s.connections.Stats().Used)
 		}
 	})
 }

@@ -313,7 +313,14 @@ func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
 	if p.deposed {
 		return nil, p.offsetsLocked(), kerr.NotLeaderForPartition
 	}
-	return p.readLocked(offset, maxBytes, minOne)
+	data, offsets, err := p.readLocked(offset, maxBytes, minOne)
+	if err == nil && data != nil && data.Len() > maxBytes && r.Room != nil && !r.Room(data.Len()) {
+		p.mu.Unlock()
+		defer p.mu.Lock()
+		data.Release()
+		return nil, offsets, nil
+	}
+	return data, offsets, err
 }
 
 func (p *memPartition) readLocked(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {

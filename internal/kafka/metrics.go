@@ -27,14 +27,11 @@ func (s *Server) memoryMetrics() []prometheus.Collector {
 	gauge := func(name, help string, value func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
 	}
-	used := func(f func() (int64, int64)) func() int64 {
-		return func() int64 { n, _ := f(); return n }
-	}
 	return []prometheus.Collector{
-		gauge(prefix+"request_memory_bytes", "Requests in flight, of all connections.", used(s.requests.inUse)),
-		gauge(prefix+"request_memory_limit_bytes", "Bound on "+prefix+"request_memory_bytes.", func() int64 { return s.requests.limit }),
-		gauge(prefix+"response_memory_bytes", "Responses not yet written, of all connections.", used(s.outgoing.inUse)),
-		gauge(prefix+"response_memory_limit_bytes", "Bound on "+prefix+"response_memory_bytes.", func() int64 { return s.outgoing.limit }),
+		gauge(prefix+"request_memory_bytes", "Requests in flight, of all connections.", func() int64 { return s.requests.Stats().Used }),
+		gauge(prefix+"request_memory_limit_bytes", "What one owner can have of "+prefix+"request_memory_bytes.", s.requests.Size),
+		gauge(prefix+"response_memory_bytes", "Responses not yet written, of all connections.", func() int64 { return s.responses.Stats().Used }),
+		gauge(prefix+"response_memory_limit_bytes", "What one owner can have of "+prefix+"response_memory_bytes.", s.responses.Size),
 		gauge(prefix+"fetch_sessions", "Incremental fetch sessions.", func() int64 { n, _, _ := s.sessions.counts(); return n }),
 		gauge(prefix+"fetch_session_partitions", "Partitions of all incremental fetch sessions.", func() int64 { _, n, _ := s.sessions.counts(); return n }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -62,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 			Name: prefix + "requests_total", Help: "Requests read."}, []string{"api"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    prefix + "request_duration_seconds",
-			Help:    "From the request's last byte to the response's; includes a fetch's wait for data.",
+			Help:    "From the request's first byte to the response's last; includes waits for memory, quotas and a fetch's data.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16)}, []string{"api"}),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "partition_errors_total",

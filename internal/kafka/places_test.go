@@ -44,7 +44,7 @@ func TestStalledConnectionGivesWay(t *testing.T) {
 func TestStalledLoginGivesWay(t *testing.T) {
 	r := newRig(t, func(o *Options) {
 		patientWithStrangers(o)
-		o.Limits.MaxConnections = 3
+		o.Limits.MaxConnections = 1
 	})
 	stalled := r.dial()
 	ask[*kmsg.ApiVersionsResponse](stalled, kmsg.NewPtrApiVersionsRequest(), 0)
@@ -53,33 +53,9 @@ func TestStalledLoginGivesWay(t *testing.T) {
 	stalled.closed()
 }
 
-func TestCompleteRequestsPassStalledOnes(t *testing.T) {
-	r := newRig(t, func(o *Options) {
-		o.Limits.MaxRequestMemory, o.Limits.ContendedTimeout, o.Limits.StallTimeout = 8<<20, time.Hour, time.Hour
-	})
-	r.back.mustCreate("t", 1)
-	r.announce(8 << 20)
-	r.announce(8 << 20)
-	testwait.True(t, "one has all memory, and the other waits", r.srv.requests.contended)
-	r.srv.requests.mu.Lock()
-	r.srv.requests.waiting[0].since = time.Now().Add(-time.Hour)
-	r.srv.requests.mu.Unlock()
-	stalled := r.announce(1 << 20)
-	c := r.dial()
-	for _, size := range []int{20_000, 1_000_000, 300_000} {
-		resp := ask[*kmsg.ProduceResponse](c, produceReq("t", [16]byte{}, 0, -1, testBatch(size)), 9)
-		wantCode(t, "produce", resp.Topics[0].Partitions[0].ErrorCode, nil)
-	}
-	stalled.Close()
-	testwait.True(t, "the bypass is free", func() bool {
-		used, _ := r.srv.bypass.produce.inUse()
-		return used == 0 && r.srv.bypass.reading.Load() == 0
-	})
-}
-
 func TestSlowRequestKeepsItsPlace(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Limits.MaxConnections, o.Limits.LoginTimeout = 1, time.Hour })
-	slow := r.announce(1 << 20)
+	slow := r.announce("slow", 1<<20, 0).nc
 	r.age()
 	if _, err := slow.Write(make([]byte, minProgress)); err != nil {
 		t.Fatal(err)
@@ -96,5 +72,7 @@ func TestSlowLoginKeepsItsPlace(t *testing.T) {
 	slow := r.dial()
 	r.age()
 	ask[*kmsg.ApiVersionsResponse](slow, kmsg.NewPtrApiVersionsRequest(), 0)
-	r.refused()
+	late := r.dialAsAlice()
+	late.send(kmsg.NewPtrMetadataRequest(), 9)
+	late.closed()
 }

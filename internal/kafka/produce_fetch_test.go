@@ -206,21 +206,23 @@ func TestFetchBacklog(t *testing.T) {
 	}
 }
 
-// Without memory for a response there is nothing to give, and the fetch waits.
+// Without memory for a batch the fetch waits, whatever its max_wait, and loads nothing meanwhile.
 func TestFetchBacklogWithoutMemory(t *testing.T) {
 	const limit = 100 << 10
 	r := newRig(t, func(o *Options) { o.Limits.MaxResponseMemory = limit })
 	r.back.mustCreate("t", 1)
 	part := r.back.part("t", 0)
-	for range 2 {
-		part.add(testBatch(limit * 2 / 3))
-	}
-	r.srv.outgoing.add(limit / 2)
+	part.add(testBatch(limit * 2 / 3))
+	hog := r.hold(r.srv.responses, "raw", limit/2)
 	req := fetchReq("t", [16]byte{}, 0, 0)
-	req.MaxWaitMillis = 60_000
-	c := parkedFetch(t, r, req)
-	r.srv.outgoing.add(-limit / 2)
-	part.add(testBatch(10))
+	req.MaxWaitMillis = 0
+	c := r.dial()
+	c.send(req, 12)
+	r.awaitLine(r.srv.responses, 1)
+	if peak := r.srv.responses.Stats().Peak; part.lentCount() > 0 || peak > limit {
+		t.Errorf("%d reads are held, and the peak is %d", part.lentCount(), peak)
+	}
+	hog.Release()
 	if resp, _ := c.receive(req, 1); len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) == 0 {
 		t.Error("answered without records")
 	}

@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"sync"
+
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 // queue holds the exchanges of a connection from the arrival of the request
@@ -16,7 +18,7 @@ type queue struct {
 	wake chan struct{} // to the writer: the head is ready, or the state changed
 	room chan struct{} // to the reader: something left, or the state changed
 
-	out *outgoing // of the server; responses that are ready are counted there
+	out *fair.Pool // of the server; responses that are ready are counted there
 
 	mu    sync.Mutex
 	items []*exchange // in request order
@@ -36,7 +38,7 @@ const (
 	queueClosed              // takes nothing, answers nothing
 )
 
-func newQueue(maxCount int, maxBytes int64, out *outgoing) *queue {
+func newQueue(maxCount int, maxBytes int64, out *fair.Pool) *queue {
 	return &queue{maxCount: maxCount, maxBytes: maxBytes, out: out, wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
@@ -50,14 +52,14 @@ func signal(ch chan struct{}) {
 // reserve waits until a request of size bytes may be read. One request is
 // always let in, whatever its size. It returns false when the queue is no
 // longer open.
-func (q *queue) reserve(ctx context.Context, size int) bool {
+func (q *queue) reserve(ctx context.Context, size int, client *fair.Client) bool {
 	for {
 		q.mu.Lock()
 		if q.state != queueOpen {
 			q.mu.Unlock()
 			return false
 		}
-		if q.count == 0 || (q.count < q.maxCount && q.bytes+int64(size) <= q.maxBytes && !q.out.full()) {
+		if q.count == 0 || (q.count < q.maxCount && q.bytes+int64(size) <= q.maxBytes && !q.out.Exhausted(client)) {
 			q.count++
 			q.open++
 			q.bytes += int64(size)
@@ -97,7 +99,7 @@ func (q *queue) complete(x *exchange) {
 	q.open--
 	if q.state == queueClosed {
 		q.mu.Unlock()
-		x.giveBack(q.out)
+		x.giveBack()
 		return
 	}
 	q.bytes += int64(x.out.size)
@@ -150,7 +152,7 @@ func (q *queue) done(xs []*exchange) {
 	}
 	q.mu.Unlock()
 	for _, x := range xs {
-		x.giveBack(q.out)
+		x.giveBack()
 		x.lease.drop()
 	}
 	signal(q.room)
@@ -194,7 +196,7 @@ func (q *queue) close() {
 	q.state, q.items = queueClosed, nil
 	q.mu.Unlock()
 	for _, x := range drop {
-		x.giveBack(q.out)
+		x.giveBack()
 	}
 	for _, x := range all {
 		x.lease.drop()

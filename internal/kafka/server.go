@@ -122,7 +122,7 @@ type Limits struct {
 	ProduceTimeout     time.Duration // when the client gives none; default 30 s
 	IdleTimeout        time.Duration // between requests; default 10 min
 	StallTimeout       time.Duration // for the next MiB of a request or 4 MiB of a response; default 1 min
-	ContendedTimeout   time.Duration // for the next MiB of a request while others wait for its memory; default 5 s
+	ContendedTimeout   time.Duration // that a client may send or read nothing while others wait for its memory; default 5 s
 	CreateWait         time.Duration // that CreateTopics and CreatePartitions wait for leaders of what they created; default 5 s
 	MetadataWait       time.Duration // that Metadata and FindCoordinator wait for a topic that is being created, and for its first leaders; default 3 s
 	LeaderWait         time.Duration // that Metadata waits for an election under way; default 1 s
@@ -174,6 +174,9 @@ func (l *Limits) setDefaults() {
 	orTime(&l.CloseTimeout, 5*time.Second)
 }
 
+// holdGrace is how long a request or response keeps its memory, whoever needs it.
+func (l *Limits) holdGrace() time.Duration { return l.ContendedTimeout / 10 }
+
 func (l *Limits) validate() error {
 	for _, v := range []struct {
 		name string
@@ -219,10 +222,11 @@ type Server struct {
 	noise   *noiseLimit
 	began   time.Time
 
-	requests *incoming
-	listings chan struct{} // one element for each that is being built
-	bypass   *bypass
-	outgoing *outgoing
+	connections, newcomers *fair.Pool
+	requests, responses    *fair.Pool // their memory
+	listings               *fair.Pool // nil with a Forwarder
+	hosts                  hostCounts
+
 	sessions *sessionCache
 	racks    rackCache
 
@@ -230,7 +234,6 @@ type Server struct {
 	shareMetrics  shareMetrics
 
 	creations *creations
-	strangers strangers
 	passes    atomic.Uint64 // of fetches over their partitions
 	accepted  atomic.Int64  // connections
 
@@ -272,12 +275,11 @@ func New(opts Options) (*Server, error) {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
 	s := &Server{
-		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m, began: time.Now(), bypass: newBypass(opts.Limits.MaxRequestMemory),
-		requests: &incoming{limit: opts.Limits.MaxRequestMemory}, outgoing: &outgoing{limit: opts.Limits.MaxResponseMemory},
+		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m, began: time.Now(),
 		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.SessionClock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
-		listings: make(chan struct{}, maxListings),
 	}
+	s.openPools()
 	s.shareSessions = shareSessions{s: s, byKey: map[shareKey]*shareSession{}}
 	if err := m.registered.Register(opts.Registerer, append(s.memoryMetrics(), s.newShareMetrics()...)...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
@@ -285,6 +287,25 @@ func New(opts Options) (*Server, error) {
 	s.apis = newAPITable(s)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
+}
+
+// openPools makes the pools of a node's or a gateway's port.
+func (s *Server) openPools() {
+	table, limits := s.opts.Clients, &s.opts.Limits
+	places := int64(limits.MaxConnections)
+	newcomers := max(places/newcomerShare, 8)
+	if s.opts.Forward != nil {
+		s.connections = table.NewPool(fair.GatewayConnections, places)
+		s.newcomers = table.NewPool(fair.GatewayNewcomers, newcomers)
+		s.requests = table.NewPool(fair.GatewayRequests, limits.MaxRequestMemory)
+		s.responses = table.NewPool(fair.GatewayResponses, limits.MaxResponseMemory)
+		return
+	}
+	s.connections = table.NewPool(fair.KafkaConnections, places)
+	s.newcomers = table.NewPool(fair.KafkaNewcomers, newcomers)
+	s.requests = table.NewPool(fair.KafkaRequests, limits.MaxRequestMemory)
+	s.responses = table.NewPool(fair.KafkaResponses, limits.MaxResponseMemory)
+	s.listings = table.NewPool(fair.KafkaListings, maxListings)
 }
 
 func (s *Server) now() time.Time { return s.opts.Clock() }
@@ -361,8 +382,8 @@ func (s *Server) accept(l Listener) error {
 // Connect returns a connection from within the process, for a caller who has logged in
 // elsewhere. It is as any client's of the
 // first listener, with the same checks and bounds, but that a Fetch reads the
-// replica that is here, a follower that is in sync too. It ends at once where a
-// client would be refused.
+// replica that is here, a follower that is in sync too. It takes no place among
+// the connections, and the caller keeps its client's counters.
 func (s *Server) Connect(caller auth.Caller) net.Conn {
 	near, far := net.Pipe()
 	s.start(s.opts.Listeners[0], far, &caller)
@@ -380,32 +401,22 @@ func (s *Server) start(l Listener, nc net.Conn, inside *auth.Caller) {
 	c := newConn(s, l, nc, cancel)
 	c.inside = inside != nil
 	c.login.caller.Store(inside)
+	stays := c.enter()
 	s.mu.Lock()
-	full := !s.closing && !s.suspended && !s.makeRoomLocked()
-	others := len(s.conns)
-	if s.closing || s.suspended || full {
+	if s.closing || s.suspended || !stays {
 		s.mu.Unlock()
-		cancel()
-		nc.Close()
-		if full {
-			s.metrics.rejected.WithLabelValues("limit").Inc()
-			jobs.Connections.Note(s.opts.Board, s, fmt.Errorf("the Kafka port is at its limit, with %d open", others))
-			if s.noise.allow("limit") {
-				s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", others, "limit", s.opts.Limits.MaxConnections)
-			}
-		}
+		c.abort(nil)
+		c.leave()
 		return
 	}
 	s.conns[c] = struct{}{}
-	s.opts.Limits.Connections.Add(connectionBytes)
-	c.expectBytes()
 	s.wg.Go(func() {
 		s.metrics.accepted.WithLabelValues(l.Name).Inc()
 		open := s.metrics.connections.WithLabelValues(l.Name)
 		open.Inc()
 		defer open.Dec()
 		c.serve(ctx)
-		s.opts.Limits.Connections.Add(-int64(connectionBytes + len(c.clientID)))
+		c.leave()
 		s.mu.Lock()
 		delete(s.conns, c)
 		s.mu.Unlock()
@@ -427,6 +438,15 @@ func (s *Server) reportEnd(c *conn, cause error) {
 		s.metrics.rejected.WithLabelValues("login").Inc()
 		if s.noise.allow("login " + c.login.from.Host.String()) {
 			s.log.Warn("kafka connection closed: not authenticated", "remote", c.remote, "listener", c.listener, "err", cause)
+		}
+	case errors.Is(cause, errHostLimit):
+		s.metrics.rejected.WithLabelValues("address").Inc()
+		if s.noise.allow("address " + c.host.addr.String()) {
+			s.log.Warn("kafka connection refused: its address has too many", "do", "find them with raftsman client list, or raise max.connections.per.ip", "remote", c.remote, "listener", c.listener)
+		}
+	case errors.As(cause, new(*fair.DisplacedError)):
+		if s.noise.allow("displaced") {
+			s.log.Warn("kafka connection closed to make room for another", "remote", c.remote, "owner", c.client().String(), "err", cause)
 		}
 	case !ordinary(cause):
 		s.log.Debug("kafka connection ended", "remote", c.remote, "listener", c.listener, "err", cause)

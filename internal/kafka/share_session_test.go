@@ -209,7 +209,7 @@ func FuzzShareSession(f *testing.F) {
 			return
 		}
 		serveBytes(s, append(frameOf(shareFetchReq("m", 0, topic.ID, 0), 2, 1), data...))
-		if responses, _ := s.outgoing.inUse(); responses != 0 || s.shareSessions.bytes.Load() != 0 {
+		if responses := s.responses.Stats().Used; responses != 0 || s.shareSessions.bytes.Load() != 0 {
 			t.Errorf("%d bytes of responses and %d of sessions are still counted", responses, s.shareSessions.bytes.Load())
 		}
 	})

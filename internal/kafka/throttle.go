@@ -12,40 +12,93 @@ import (
 )
 
 // A client that exceeds a quota gets its response at once, with the time that it should wait
-// (KIP-219). If it does not wait, its next request waits in the connection's reader.
+// (KIP-219). If it does not wait, its next request waits unread (throttle_wait.go).
+
+// toldCredit is the debt beyond quota.Credit at which a consumer that has waited as it was told still gets records.
+const toldCredit = 2 * time.Second
+
+func (c *conn) account(name string) quota.Account {
+	return c.accountOf(name, c.login.caller.Load(), c.clientID)
+}
 
 func (x *exchange) account(name string) quota.Account {
-	if x.caller == nil || x.conn.session != nil { // a forwarded request is charged by the node that serves it
+	return x.conn.accountOf(name, x.caller, x.clientID)
+}
+
+func (c *conn) accountOf(name string, caller *auth.Caller, clientID string) quota.Account {
+	if caller == nil || c.session != nil { // a forwarded request is charged by the node that serves it
 		return quota.Account{}
 	}
-	return x.conn.srv.opts.Quotas.Account(name, x.caller, x.clientID)
+	return c.srv.opts.Quotas.Account(name, caller, clientID)
 }
 
 func (x *exchange) throttleMillis() int32 { return int32(x.throttle.Milliseconds()) }
 
-// throttled starts a request once its client's debts are paid.
-func (x *exchange) throttled(ctx context.Context, start func()) {
-	var bytes, work quota.Account
-	switch kmsg.Key(x.api.key) {
-	case kmsg.Produce:
-		bytes, work = x.account(auth.ProducerByteRate), x.account(auth.RequestPercentage)
-	case kmsg.Fetch, kmsg.ShareFetch:
-		bytes, work = x.account(auth.ConsumerByteRate), x.account(auth.RequestPercentage)
-	}
-	if bytes.Rate == 0 && work.Rate == 0 {
-		start()
-		return
-	}
-	x.conn.pause(ctx, max(bytes.Charge(0), work.Charge(0)))
+// handleMetered starts a request to which a quota applies. A Produce has paid for its bytes.
+func (x *exchange) handleMetered(ctx context.Context, req kmsg.Request) {
+	work := x.account(auth.RequestPercentage)
+	x.tell(work.Charge(0))
 	if x.api.key == produceKey {
-		x.throttle = max(bytes.Charge(float64(x.size)), work.Charge(0))
-		x.conn.srv.metrics.throttled.Add(x.throttle.Seconds())
-	} else {
-		x.throttle = work.Charge(0) // a fetch is charged when its size is known
+		x.tell(x.account(auth.ProducerByteRate).NextTurn(float64(x.size)))
 	}
 	began := x.conn.srv.now()
-	start()
+	x.api.handle(ctx, x, req)
 	work.Charge(100 * x.conn.srv.now().Sub(began).Seconds())
+}
+
+// tell has the response ask its client to wait for at least d, and the connection's next request wait for that.
+func (x *exchange) tell(d time.Duration) {
+	if d <= x.throttle {
+		return
+	}
+	c, more := x.conn, d-x.throttle
+	x.throttle = d
+	c.srv.metrics.throttled.Add(more.Seconds())
+	if c.session == nil {
+		x.client.Throttled.Add(int64(more))
+	}
+	if !c.inside {
+		c.pausedUntil.Store(c.srv.uptime() + int64(d))
+	}
+}
+
+// fetchQuota is a consumer's quota during one fetch.
+type fetchQuota struct {
+	x       *exchange
+	account quota.Account
+	denied  bool // the last limit was 0
+}
+
+func (x *exchange) fetchQuota() fetchQuota {
+	return fetchQuota{x: x, account: x.account(auth.ConsumerByteRate)}
+}
+
+// limit returns how many of maxBytes a response may have: one second of the quota, and less the more others
+// wait, so that many consumers take short turns. When the credit is used up it returns 0, and sets denied.
+func (q *fetchQuota) limit(maxBytes int) int {
+	if q.account.Rate == 0 {
+		return maxBytes
+	}
+	credit := quota.Credit
+	if q.x.conn.pausedUntil.Load() != 0 {
+		credit += toldCredit
+	}
+	q.denied = q.account.Charge(0) > credit
+	if q.denied {
+		return 0
+	}
+	crowd := 1 + q.account.Backlog().Seconds()
+	return int(min(float64(maxBytes), max(q.account.Rate/crowd/crowd, 1)))
+}
+
+// charge books the records of the response, and tells the client its next turn.
+func (q *fetchQuota) charge(size int) {
+	q.account.Charge(float64(size))
+	next := float64(size)
+	if q.denied {
+		next = q.account.Usual()
+	}
+	q.x.tell(q.account.NextTurn(next))
 }
 
 func (c *conn) pause(ctx context.Context, d time.Duration) {

@@ -3,12 +3,13 @@
 // Each quota is a token bucket that may go into debt: a request is never split or refused for its
 // size, and the client waits afterwards until the debt is paid.
 //
-// A client is told how long to wait, and its next produce or fetch is delayed if it does not. It can
+// A client is told how long to wait (turn.go), and its next produce or fetch is delayed if it does not. It can
 // save up one second of bytes, and 11 s of partition changes. Over a quota, the console's searches slow
 // down, and its other requests get status 429 if they would wait more than 5 s.
 package quota
 
 import (
+	"container/list"
 	"crypto/sha256"
 	"maps"
 	"net/netip"
@@ -48,6 +49,13 @@ type key struct {
 type bucket struct {
 	tokens float64 // negative: debt
 	at     time.Time
+	rate   float64
+	last   float64 // the last amount that was charged
+
+	// See turn.go.
+	line    list.List // of *Place
+	waiting float64   // their amounts
+	booked  time.Time // until when connections have been told their turns
 }
 
 // New returns a limiter for the quotas that policy returns at each request. policy may return nil.
@@ -96,22 +104,44 @@ func (l *Limiter) current() *auth.Policy {
 	return nil
 }
 
-// Charge books an amount, which may be 0, and returns how long the client has to wait from now.
+// Charge books an amount, which may be 0 or a refund, and returns the time until the debt is paid.
 func (a Account) Charge(amount float64) time.Duration {
 	if a.Rate == 0 {
 		return 0
 	}
-	l, burst := a.limiter, a.Rate
+	a.limiter.mu.Lock()
+	defer a.limiter.mu.Unlock()
+	b := a.refillLocked()
+	a.chargeLocked(b, amount)
+	return max(a.duration(-b.tokens), 0)
+}
+
+// refillLocked returns the account's bucket as it is now.
+func (a Account) refillLocked() *bucket {
+	burst := a.Rate
 	if a.key.quota == auth.ControllerMutationRate {
 		burst *= mutationBurst.Seconds()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := l.now()
-	b := l.bucketLocked(a.key, burst, now)
-	b.tokens = min(b.tokens+a.Rate*max(now.Sub(b.at).Seconds(), 0), burst) - amount
-	b.tokens, b.at = max(b.tokens, -a.Rate*maxDelay.Seconds()), now
-	return time.Duration(max(-b.tokens, 0) / a.Rate * float64(time.Second))
+	now := a.limiter.now()
+	b := a.limiter.bucketLocked(a.key, burst, now)
+	b.tokens = min(b.tokens+a.Rate*max(now.Sub(b.at).Seconds(), 0), burst)
+	b.at = now
+	if b.rate != a.Rate { // the turns were booked for another quota
+		b.rate, b.booked = a.Rate, now
+	}
+	return b
+}
+
+func (a Account) chargeLocked(b *bucket, amount float64) {
+	b.tokens = max(b.tokens-amount, -a.Rate*maxDelay.Seconds())
+	if amount > 0 {
+		b.last = amount
+	}
+}
+
+// duration returns how long the quota takes for an amount, and twice maxDelay at most.
+func (a Account) duration(amount float64) time.Duration {
+	return time.Duration(min(amount/a.Rate, 2*maxDelay.Seconds()) * float64(time.Second))
 }
 
 func (l *Limiter) bucketLocked(k key, burst float64, now time.Time) *bucket {

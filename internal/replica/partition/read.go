@@ -22,6 +22,8 @@ type Fetch struct {
 	Offset   int64
 	MaxBytes int
 	MinOne   bool
+	// Room, if set, is asked before MinOne loads a batch that is larger than MaxBytes. If it says no, there is no data.
+	Room func(size int) bool
 	// Committed stops at the last stable offset, and lists the aborted transactions.
 	Committed bool
 	// Follower allows a read from a follower. An offset above its high watermark yields ErrNotAvailable.
@@ -70,7 +72,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	case f.Committed && index.Last() >= f.Offset:
 		got.Data, got.Aborted, err = p.readWithAborted(log, index, f, limit)
 	default:
-		got.Data, err = log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
+		got.Data, err = f.read(log, limit)
 	}
 	if log.Life() != life { // the leader epoch has ended meanwhile, and the log was emptied
 		got.Data.Release()
@@ -90,12 +92,26 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	return got, fmt.Errorf("%w: the segment of offset %d was removed before a recovery", ErrStorage, f.Offset)
 }
 
+// read reads from the local log, below limit.
+func (f Fetch) read(log *seglog.Log, limit int64) (seglog.Data, error) {
+	if f.MinOne && f.Room != nil {
+		data, err := log.Read(f.Offset, f.MaxBytes, false, limit)
+		if err != nil || data.Unfit() == 0 || !f.TakesLarge(data.Unfit()) {
+			return data, err
+		}
+	}
+	return log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
+}
+
+// TakesLarge reports whether a first batch is read although its size exceeds MaxBytes.
+func (f Fetch) TakesLarge(size int) bool { return f.MinOne && (f.Room == nil || f.Room(size)) }
+
 // readWithAborted reads batches with their aborted transactions. It retries if a compaction ends
 // meanwhile, because the list omits compacted transactions and must match the batches.
 func (p *Partition) readWithAborted(log *seglog.Log, index txnstate.AbortIndex, f Fetch, limit int64) (seglog.Data, []record.Aborted, error) {
 	for {
 		before := log.Compacted().Seq
-		data, err := log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
+		data, err := f.read(log, limit)
 		if err != nil || data.Len() == 0 {
 			return data, nil, err
 		}

@@ -98,7 +98,7 @@ func pick(data []byte, f partition.Fetch) (begin, end int, next int64) {
 		after := end + int(b.Size())
 		if b.LastOffset() < f.Offset {
 			begin = after
-		} else if after-begin > f.MaxBytes && (end > begin || !f.MinOne) {
+		} else if after-begin > f.MaxBytes && (end > begin || !f.TakesLarge(after-begin)) {
 			break
 		}
 		end, next = after, b.LastOffset()+1

@@ -79,5 +79,5 @@ func CopyData(batches []byte, next int64) Data {
 	}
 	v.next = next
 	v.detachIfSmall()
-	return Data{v}
+	return Data{v: v}
 }

@@ -9,7 +9,13 @@ import (
 // Data is what Read returns: whole, consecutive batches, as slices of memory
 // that is shared and must not be changed. Release it when they have been sent.
 // The zero Data is empty.
-type Data struct{ v *view }
+type Data struct {
+	v     *view
+	unfit int
+}
+
+// Unfit returns the size of the first batch if the Data is empty because that is too large, and else 0.
+func (d Data) Unfit() int { return d.unfit }
 
 // Bytes returns the pieces, in order. A batch may lie in two of them. They are
 // valid until Release.
@@ -50,6 +56,7 @@ type view struct {
 	bufs     [][]byte
 	held     []*chunk
 	next     int64 // see Data.Next
+	unfit    int   // see Data.Unfit
 	released atomic.Bool
 
 	// Room for a usual range, so that a Read allocates once.

@@ -107,15 +107,15 @@ func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minO
 			if !l.outdated(x.seg) {
 				l.report(x.seg, err)
 			}
-			return Data{v}, nil
+			return Data{v: v}, nil
 		}
 		if err == nil && need == 0 {
 			if v.size == 0 {
 				v.release()
-				return Data{}, nil
+				return Data{unfit: v.unfit}, nil
 			}
 			v.detachIfSmall()
-			return Data{v}, nil
+			return Data{v: v}, nil
 		}
 		v.release()
 		if err != nil {
@@ -193,6 +193,9 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 			begin, end, last = pos, pos, pos
 		}
 		if w.pos-begin > maxBytes && !(minOne && pos == begin) {
+			if pos == begin {
+				v.unfit = int(w.pos - pos)
+			}
 			break
 		}
 		if w.pos > v.end() {
