@@ -64,10 +64,17 @@ type Caller struct {
 	// in Unix milliseconds.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	Since       int64  `json:"since,omitempty"`
+
+	// Owner is whom an HTTP request counts for, also on connections within the process. It may rest on the
+	// client's word, so it decides nothing but sharing. It may be nil.
+	Owner *fair.Identity `json:"-"`
 }
 
 // Identity returns under which name the caller's requests with a client id share a node with others.
 func (c *Caller) Identity(clientID string) fair.Identity {
+	if c.Owner != nil {
+		return *c.Owner
+	}
 	id := fair.Identity{ClientID: clientID, Host: c.Host}
 	if c.Principal != Anonymous {
 		id.User = c.Principal

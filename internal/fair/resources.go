@@ -69,6 +69,36 @@ var (
 	Metadata     = row(Resource{Name: "metadata", Unit: Bytes, Flag: "--max-metadata-memory", HalfLife: 90 * day})
 )
 
+// The HTTP port of a node or gateway.
+var (
+	HTTPConnections = row(Resource{Name: "http-connections", Unit: Places, NoReserve: true, Stale: staleHTTPConnection})
+	// HTTPNewcomers are connections to a full port that have no place yet.
+	HTTPNewcomers = row(Resource{Name: "http-newcomers", Unit: Places})
+	HTTPRequests  = row(Resource{Name: "http-requests", Unit: Places, Flag: "--http-max-requests"})
+	// HTTPWaiting are requests that have left HTTPRequests, because they take long.
+	HTTPWaiting = row(Resource{Name: "http-waiting", Unit: Places, Flag: "--http-max-requests"})
+	HTTPStreams = row(Resource{Name: "http-streams", Unit: Places, Flag: "--http-max-requests"})
+	// HTTPControl are gRPC health checks, and on a gateway the requests of operators and the console.
+	HTTPControl = row(Resource{Name: "http-control", Unit: Places, Flag: "--http-max-requests"})
+	HTTPScrapes = row(Resource{Name: "http-scrapes", Unit: Places})
+)
+
+// staleHTTPConnection is short, because HTTP clients open a new connection without an error.
+const staleHTTPConnection = 250 * time.Millisecond
+
+// What only a node serves over HTTP.
+var (
+	HTTPReaders      = row(Resource{Name: "http-readers", Unit: Bytes, Flag: "--memory-limit"})
+	RegistryMemory   = row(Resource{Name: "registry-memory", Unit: Bytes})
+	RegistryParsing  = row(Resource{Name: "registry-parsing", Unit: Places})
+	RegistryListings = row(Resource{Name: "registry-listings", Unit: Places})
+	RegistryChanges  = row(Resource{Name: "registry-changes", Unit: Places})
+	ConsoleViewers   = row(Resource{Name: "console-viewers", Unit: Places})
+	ConsoleSearches  = row(Resource{Name: "console-searches", Unit: Places})
+	// PasswordHashes are those of HTTP's Basic and of SASL's PLAIN.
+	PasswordHashes = row(Resource{Name: "password-hashes", Unit: Places})
+)
+
 // The Kafka port of a gateway.
 var (
 	GatewayConnections = row(Resource{Name: "gateway-connections", Unit: Places, Flag: "--max-connection-memory", NoReserve: true, Stale: staleConnection})

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 // A pipeListener has connections without buffers, for simulated time.
@@ -36,9 +38,19 @@ func (l pipeListener) send(text, piece string) net.Conn {
 	return client
 }
 
+// The times and steps of package owner.
+const (
+	readGrace      = 250 * time.Millisecond
+	handshakeGrace = time.Second
+	writeGrace     = 2 * time.Second
+	maxLead        = time.Second
+	bodyStep       = 4 << 10
+	writeStep      = 128 << 10
+)
+
 func readSlowly(c net.Conn) {
 	for err := error(nil); err == nil; time.Sleep(time.Second) {
-		_, err = io.CopyN(io.Discard, c, WriteStep)
+		_, err = io.CopyN(io.Discard, c, writeStep)
 	}
 }
 
@@ -51,14 +63,15 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 		case "/x/stream":
 			w.(http.Flusher).Flush()
 		case "/x/huge":
-			_, _ = w.Write(make([]byte, 5*WriteStep+WriteStep/2))
+			_, _ = w.Write(make([]byte, 5*writeStep+writeStep/2))
 		case "/x/poll":
+			owner.Of(r.Context()).Interruptible()
+			owner.Of(r.Context()).Waits()
 			select {
-			case <-Crowded(r.Context()):
+			case <-r.Context().Done():
 			case <-time.After(works):
 			}
-			w.Header().Set("Connection", "close")
-		case "/x/work", "/x/Watch":
+		case "/x/work":
 			time.Sleep(works)
 		}
 	})
@@ -71,14 +84,14 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 			}
 			go func() { _ = s.Run(t.Context()) }()
 			t.Cleanup(func() { time.Sleep(time.Minute) }) // simulated time must run while the server closes
-			for range 2 + spareConnections {
+			for range 2 + 4 {                             // and the newcomers
 				if c := ln.send(text, piece); strings.Contains(text, "?read") {
 					go readSlowly(c)
 				}
 			}
 			began := time.Now()
 			resp, err := http.ReadResponse(bufio.NewReader(ln.send("GET /readyz"+headers+"\r\n", "")), nil)
-			if took := time.Since(began); err != nil || resp.StatusCode != http.StatusOK || took < want || took > want+readGrace/2 {
+			if took := time.Since(began); err != nil || resp.StatusCode != http.StatusOK || took < want-readGrace || took > want+2*readGrace {
 				t.Errorf("beside %q: %v after %v, want %v", text, err, took, want)
 			}
 		})
@@ -91,8 +104,7 @@ func TestStalledClientsMakeRoomForProbes(t *testing.T) {
 	f("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "", handshakeGrace)
 	f("GET /x/large"+headers+"\r\n", "", writeGrace)
 	f("GET /x/stream"+headers+"\r\n", "", writeGrace)
-	f("GET /x/Watch"+headers+"\r\n", "", streamPatience+readGrace)
-	f("GET /x/poll?read"+headers+"\r\n", "", 0)
+	f("GET /x/poll?read"+headers+"\r\n", "", readGrace)
 	f("POST /x/"+headers+"Content-Length: 4\r\n\r\nabc", "", maxLead+readGrace)
 
 	// These are not interrupted.

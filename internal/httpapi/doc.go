@@ -53,10 +53,8 @@
 //
 // # Without room
 //
-// When another request needs its place or its memory, a client has 0.5 s to send its whole body, or 5 s to read a
-// response. connections.go has the times after which a new connection replaces an idle or stalled one. If there is
-// none, the oldest Fetch that has waited 0.5 s returns what it has, and its connection closes. If all connections do
-// other work, the new one waits.
+// Package owner says whose a connection or request is, and how it gives way to others. A node's own routes take no
+// place of the records API, so operators get through while that is full.
 //
 // # Errors
 //

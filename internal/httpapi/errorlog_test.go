@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 // panicLog calls itself with each logged error about a panic.
@@ -62,7 +65,8 @@ func TestAbandonedScrapeIsNotLogged(t *testing.T) {
 			var logged strings.Builder
 			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil)
 			r.Header.Set(header, value)
-			scrapes(Options{Gatherer: registry, Logger: slog.New(slog.NewTextHandler(&logged, nil))}).ServeHTTP(w, r)
+			opts := Options{Clients: fair.NewTable(), Gatherer: registry, Logger: slog.New(slog.NewTextHandler(&logged, nil))}
+			owner.Watch(opts.Clients, nil, scrapes(opts)).ServeHTTP(w, r)
 			close(abandoned)
 			synctest.Wait()
 			if w.Code != http.StatusServiceUnavailable || logged.Len() > 0 {

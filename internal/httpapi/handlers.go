@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -82,7 +83,7 @@ func handler(opts Options, m *metrics) http.Handler {
 		mux.mux.Handle(schema.RegistryPath, opts.Registry)
 		mux.mux.Handle(schema.RegistryPath+"/", opts.Registry)
 	}
-	counted := watchClient(m.count(guarded(opts, mux.mux)))
+	counted := owner.Watch(opts.Clients, opts.speaksForClients, m.count(guarded(opts, mux.mux)))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		markContact(w.Header(), opts.Contact)

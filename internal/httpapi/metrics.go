@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/metricset"
 )
 
@@ -24,7 +25,7 @@ type metrics struct {
 func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 	m := &metrics{
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "raftsman_http_request_seconds", Help: "Duration of HTTP requests, by route.",
+			Name: "raftsman_http_request_seconds", Help: "Duration of HTTP requests from their first byte, by route.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8)}, []string{"path"}),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftsman_http_requests_total", Help: "HTTP requests, by route and status."}, []string{"path", "code"}),
@@ -38,10 +39,9 @@ func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 // count wraps a mux.
 func (m *metrics) count(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		began := time.Now()
 		s := &statusWriter{ResponseWriter: w, code: http.StatusOK}
 		next.ServeHTTP(s, r)
-		took := time.Since(began)
+		took := time.Since(owner.Of(r.Context()).FirstByte())
 		path := "other" // nothing here: what a client asked for is no label
 		if r.Pattern != "" {
 			path = r.Pattern[strings.IndexByte(r.Pattern, ' ')+1:]

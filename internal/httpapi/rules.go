@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 // rule is what a route requires of its caller on a secured node.
@@ -139,7 +140,9 @@ func (rs routes) Handle(pattern string, next http.Handler) {
 			answer(w, r, rs.opts, 0, func(*http.Request) (any, error) { return nil, err })
 			return
 		}
-		if r = r.WithContext(auth.WithCaller(r.Context(), caller)); !rule.changes || rs.opts.Access.Gate == nil {
+		caller = owner.Of(r.Context()).Identify(caller)
+		r = r.WithContext(auth.WithCaller(r.Context(), caller))
+		if !rule.changes || rs.opts.Access.Gate == nil {
 			next.ServeHTTP(w, r)
 			return
 		}

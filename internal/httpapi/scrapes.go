@@ -13,6 +13,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 const (
@@ -29,22 +31,29 @@ func scrapes(opts Options) http.Handler {
 		ErrorLog:      newErrorLog(opts.Logger, slog.LevelWarn),
 		ErrorHandling: promhttp.ContinueOnError, // one bad metric hides no other
 	}
-	running := make(chan struct{}, maxScrapes)
-	serve := func(w http.ResponseWriter, r *http.Request) {
+	running := opts.Clients.NewPool(fair.HTTPScrapes, maxScrapes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request := owner.Of(r.Context())
 		gatherer := opts.Gatherer
 		if opts.Access.Gate != nil { // a gateway has none, and no metric with a name
-			gatherer = visibleMetrics{all: gatherer, gate: opts.Access.Gate, caller: scraper(r, opts)}
+			caller := scraper(r, opts)
+			gatherer = visibleMetrics{all: gatherer, gate: opts.Access.Gate, caller: caller}
+			if caller != nil {
+				request.Identify(*caller)
+			}
 		}
-		select {
-		case running <- struct{}{}:
-			defer func() { <-running }()
-		default:
-			text(w, http.StatusServiceUnavailable, "too many scrapes are running: try again later")
-			return
+		hold := running.Hold(request.Client(), nil)
+		serve := func(w http.ResponseWriter, r *http.Request) {
+			if !hold.Seize(1) {
+				text(w, http.StatusServiceUnavailable, "too many scrapes are running: try again later")
+				return
+			}
+			defer hold.Release()
+			promhttp.HandlerFor(gatherer, how).ServeHTTP(w, r)
 		}
-		promhttp.HandlerFor(gatherer, how).ServeHTTP(w, r)
-	}
-	return http.TimeoutHandler(http.HandlerFunc(serve), scrapeTimeout, "the scrape has taken too long\n")
+		// It buffers the response, so a slow client holds no place.
+		http.TimeoutHandler(http.HandlerFunc(serve), scrapeTimeout, "the scrape has taken too long\n").ServeHTTP(w, r)
+	})
 }
 
 // scraper returns who asks for the metrics, or nil for somebody whom only Options.PublicMetrics admits.

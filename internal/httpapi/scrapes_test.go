@@ -13,6 +13,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
@@ -41,7 +43,8 @@ func TestMetricsNameOnlyWhatTheCallerMayDescribe(t *testing.T) {
 		t.Helper()
 		r := httptest.NewRequestWithContext(auth.WithCaller(t.Context(), auth.Caller{Principal: user}), http.MethodGet, "/metrics", nil)
 		w := httptest.NewRecorder()
-		scrapes(Options{Gatherer: registry, Access: access.HTTP{Gate: gate}, PublicMetrics: public, Logger: quiet}).ServeHTTP(w, r)
+		opts := Options{Clients: fair.NewTable(), Gatherer: registry, Access: access.HTTP{Gate: gate}, PublicMetrics: public, Logger: quiet}
+		owner.Watch(opts.Clients, nil, scrapes(opts)).ServeHTTP(w, r)
 		shown := strings.Join(regexp.MustCompile(`(?m)^[a-i]\b`).FindAllString(w.Body.String(), -1), "")
 		if shown != wantShown || !strings.Contains(w.Body.String(), "\n"+hiddenSeries+" "+wantHidden+"\n") {
 			t.Errorf("want the series %s, and %s hidden ones:\n%s", wantShown, wantHidden, w.Body)

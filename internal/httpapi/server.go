@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,9 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
@@ -24,13 +27,15 @@ import (
 
 const (
 	headerTimeout = 5 * time.Second
-	readTimeout   = 15 * time.Second
 	writeTimeout  = 30 * time.Second // a profile gets this and the time it takes
 	idleTimeout   = time.Minute
 	closeTimeout  = 2 * time.Second // that requests under way get to finish
 	maxHeader     = 32 << 10        // a token may name 200 groups
 	maxBody       = 1 << 20
 )
+
+// DefaultConnections is the default of Options.MaxConnections.
+const DefaultConnections = 10_000
 
 // Options of a Server. Listener is required.
 type Options struct {
@@ -48,8 +53,9 @@ type Options struct {
 	Enrollment *enroll.Service
 	// Seed is for the routes below /seed.
 	Seed Seed
-	// MaxConnections are served at a time, and a few more that carry no streams.
-	// A further one replaces an idle or stalled one, or waits. Default: no limit.
+	// Clients makes the server's pools, and knows its clients. Default: a table of its own.
+	Clients *fair.Table
+	// MaxConnections are served at a time, and a quarter more that carry no streams.
 	MaxConnections int
 	// Ready says why the node does not serve, or nil. It must not block.
 	// Default: always ready.
@@ -134,9 +140,10 @@ func New(opts Options) (*Server, error) {
 	if opts.Listener == nil {
 		return nil, errors.New("gateway: Listener is not set")
 	}
-	if opts.MaxConnections > 0 {
-		opts.Listener = limitConnections(opts.Listener, opts.MaxConnections+spareConnections)
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
 	}
+	opts.Listener = owner.Listen(opts.Listener, opts.Clients, cmp.Or(opts.MaxConnections, DefaultConnections))
 	opts.Listener = opts.Keyring.Listen(opts.Listener, tlsnet.Port{Plaintext: opts.Access.Anonymous, HTTP: true})
 	if opts.Admit == nil {
 		opts.Admit = opts.Access.Admit
@@ -179,13 +186,27 @@ func New(opts Options) (*Server, error) {
 			ConnContext:       withConn,
 			Protocols:         protocols,
 			ReadHeaderTimeout: headerTimeout,
-			ReadTimeout:       readTimeout,
+			ReadTimeout:       owner.ReadTimeout,
 			WriteTimeout:      writeTimeout,
 			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeader,
 			ErrorLog:          newErrorLog(opts.Logger, slog.LevelDebug),
 		},
 	}, nil
+}
+
+// withConn is http.Server.ConnContext.
+func withConn(ctx context.Context, nc net.Conn) context.Context {
+	return owner.WithConn(tlsnet.WithConn(ctx, nc), tlsnet.Raw(nc))
+}
+
+// speaksForClients reports whether the other end of a request may say whom it counts for. Without security
+// a gateway cannot be told from a client.
+func (opts *Options) speaksForClients(r *http.Request) bool {
+	if opts.Keyring == nil && opts.Access.Gate == nil {
+		return true
+	}
+	return tlsnet.PeerOfRequest(r.Context()).Identity.Role != auth.Client
 }
 
 // Run serves until ctx ends or Close is called, and returns nil then. It is

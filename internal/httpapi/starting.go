@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
@@ -37,7 +39,7 @@ func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() strin
 			return
 		case <-time.After(startingGrace):
 		}
-		secured := keyring.Listen(limitConnections(ln, maxStarting), tlsnet.Port{Plaintext: true}) // without HTTP/2
+		secured := keyring.Listen(owner.Listen(ln, fair.NewTable(), maxStarting), tlsnet.Port{Plaintext: true}) // without HTTP/2
 		for {
 			conn, err := secured.Accept()
 			if err != nil {

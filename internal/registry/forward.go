@@ -9,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -52,6 +53,7 @@ func (s *Service) forward(ctx context.Context, c *call, id peers.PartitionID) (n
 	})
 	header := http.Header{headerForwarded: {"1"}}
 	access.PassCaller(ctx, header)
+	owner.Pass(ctx, header)
 	resp, err := s.peers.Do(ctx, adminclient.Request{Method: c.method(), Addr: peer.HTTP, Path: c.r.URL.RequestURI(), Header: header, Body: c.body}, maxResponse)
 	switch {
 	case err != nil && c.r.Method == http.MethodDelete: // a second one could delete another "latest"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
 	"github.com/raftsman/raftsman/internal/schema"
 )
@@ -23,8 +24,8 @@ const (
 	// maxBody leaves room for the escapes in a schema of schema.MaxTextBytes.
 	maxBody = 4 << 20
 	// A response above largeResponse stays in memory until its client has read it, so it waits only for sendWait.
-	largeResponse, sendWait = 64 << 10, 100 * time.Millisecond
-	// A request of up to smallBody does not count against a principal's share, and so never waits for a stalled one.
+	largeResponse, sendWait = 64 << 10, 750 * time.Millisecond
+	// A request of up to smallBody does not count as memory, and so never waits for a stalled one.
 	smallBody = 64 << 10
 )
 
@@ -76,8 +77,10 @@ func (resp response) send(w http.ResponseWriter) {
 	_, _ = w.Write(resp.body) // an error means that the client has gone
 }
 
-// ServeHTTP serves the paths below schema.RegistryPath.
+// ServeHTTP serves the paths below schema.RegistryPath, within owner.Watch.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	request := owner.Of(r.Context())
+	request.Interruptible()
 	caller, err := s.opts.Access.Identify(r)
 	if err != nil {
 		resp := refusal(err)
@@ -87,7 +90,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		resp.send(w)
 		return
 	}
-	r = r.WithContext(auth.WithCaller(r.Context(), caller))
+	r = r.WithContext(auth.WithCaller(r.Context(), request.Identify(caller)))
 	if strings.HasSuffix(r.URL.EscapedPath(), "/") {
 		trimmed := *r.URL
 		trimmed.Path, trimmed.RawPath = strings.TrimSuffix(trimmed.Path, "/"), strings.TrimSuffix(trimmed.RawPath, "/")
@@ -130,7 +133,7 @@ func (s *Service) handler(route route) http.HandlerFunc {
 			ctx, cancel := context.WithTimeout(ctx, sendWait)
 			defer cancel()
 			var release func()
-			if release, err = s.sending.take(ctx, c.caller.Principal, int64(len(resp.body))); err == nil {
+			if release, err = c.take(ctx, s.limits.memory, int64(len(resp.body))); err == nil {
 				defer release()
 			}
 		}
@@ -149,7 +152,7 @@ func (s *Service) serve(ctx context.Context, c *call) (none response, _ error) {
 		return none, err
 	}
 	if c.route.large {
-		release, err := s.listing.take(ctx, c.caller.Principal, 1)
+		release, err := c.take(ctx, s.limits.listing, 1)
 		if err != nil {
 			return none, err
 		}
@@ -174,7 +177,7 @@ func (c *call) readBody(ctx context.Context) (release func(), err error) {
 		if size < 0 {
 			size = maxBody
 		}
-		taken, busy := c.service.bodies.take(ctx, c.caller.Principal, size)
+		taken, busy := c.take(ctx, c.service.limits.memory, min(size, maxBody))
 		if busy != nil {
 			return release, busy
 		}
@@ -185,6 +188,8 @@ func (c *call) readBody(ctx context.Context) (release func(), err error) {
 	case err == nil:
 		_, _ = io.CopyN(io.Discard, c.r.Body, 4*maxBody) // or the reset of the connection would swallow the refusal
 		return release, catalog.Errorf(catalog.TooLarge, "a request may have %d MiB, and a schema %d MiB", maxBody>>20, schema.MaxTextBytes>>20)
+	case !errors.Is(err, io.EOF) && owner.Interruption(ctx) != nil:
+		return release, owner.Interruption(ctx)
 	case !errors.Is(err, io.EOF):
 		return release, catalog.Errorf(catalog.BadRequest, "the request cannot be read: %v", err)
 	}
@@ -209,5 +214,5 @@ func (c *call) admit(ctx context.Context) (release func(), _ error) {
 	if c.writing {
 		return func() {}, nil
 	}
-	return c.service.working.take(ctx, c.caller.Principal, 1)
+	return c.take(ctx, c.service.limits.parsing, 1)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 
@@ -25,7 +24,6 @@ type leader struct {
 	catalog *catalog.Catalog
 	next    atomic.Int64  // the catalog has all records before this offset
 	writing chan struct{} // held from a change's decision until its append has ended
-	queued  *limit        // lets one change of each principal wait for writing, so that they take turns
 	ended   atomic.Bool
 
 	reading    sync.Mutex // held while records are applied
@@ -33,7 +31,7 @@ type leader struct {
 }
 
 func newLeader(opts Options, topicID string, log coordinator.Log, term uint64) *leader {
-	return &leader{opts: opts, topicID: topicID, log: log, term: term, catalog: catalog.New(), writing: make(chan struct{}, 1), queued: newLimit(1, math.MaxInt64)}
+	return &leader{opts: opts, topicID: topicID, log: log, term: term, catalog: catalog.New(), writing: make(chan struct{}, 1)}
 }
 
 // Run loads the catalog, and returns when ctx ends.
@@ -93,7 +91,7 @@ func (l *leader) answer(ctx context.Context, c *call, p *partition.Partition) (n
 	if d.err != nil || len(d.records) == 0 {
 		return encode(d.result), d.err
 	}
-	release, err := l.queued.take(ctx, c.caller.Principal, 1)
+	release, err := c.take(ctx, c.service.limits.changes, 1) // so that owners take turns
 	if err != nil {
 		return none, err
 	}

@@ -3,55 +3,44 @@ package registry
 import (
 	"context"
 	"errors"
-	"sync"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 var errBusy = errors.New("the node is busy with other requests to the registry")
 
-// A limit shares a resource, such as memory, so that no principal can take all of it.
-type limit struct {
-	each int64
-	all  *semaphore.Weighted
-
-	mu     sync.Mutex
-	shares map[string]*share // of the principals that hold some, or wait
+// limits are the registry's pools. Those of places have one, and their reserves let other owners in beside it.
+type limits struct {
+	memory  *fair.Pool // large requests and responses
+	parsing *fair.Pool // schemas that are being parsed or compared
+	listing *fair.Pool // requests of large routes
+	changes *fair.Pool // that wait for their turn to write
 }
 
-type share struct {
-	*semaphore.Weighted
-	users int
-}
-
-func newLimit(each, all int64) *limit {
-	return &limit{each: each, all: semaphore.NewWeighted(all), shares: map[string]*share{}}
-}
-
-// take waits for an amount, or for the whole share if that is less. Its only error is errBusy.
-func (l *limit) take(ctx context.Context, principal string, amount int64) (release func(), _ error) {
-	amount = min(amount, l.each)
-	own := l.use(principal, 1)
-	if own.Acquire(ctx, amount) == nil {
-		if l.all.Acquire(ctx, amount) == nil {
-			return func() { l.all.Release(amount); own.Release(amount); l.use(principal, -1) }, nil
-		}
-		own.Release(amount)
+func newLimits(table *fair.Table) limits {
+	return limits{
+		memory:  table.NewPool(fair.RegistryMemory, 8*maxListed),
+		parsing: table.NewPool(fair.RegistryParsing, 1),
+		listing: table.NewPool(fair.RegistryListings, 1),
+		changes: table.NewPool(fair.RegistryChanges, 1),
 	}
-	l.use(principal, -1)
-	return nil, errBusy
 }
 
-func (l *limit) use(principal string, change int) *share {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	own := l.shares[principal]
-	if own == nil {
-		own = &share{Weighted: semaphore.NewWeighted(l.each)}
-		l.shares[principal] = own
+// take waits for an amount of a pool. Its only error is errBusy.
+func (c *call) take(ctx context.Context, pool *fair.Pool, amount int64) (release func(), _ error) {
+	var holder fair.Holder
+	if !c.console {
+		holder = owner.Of(ctx).Memory()
 	}
-	if own.users += change; own.users == 0 {
-		delete(l.shares, principal)
+	member := c.service.opts.Clients.Join(c.caller.Identity(""), nil)
+	hold := pool.Hold(member.Client, holder)
+	if hold.Wait(ctx, amount) != nil {
+		member.Leave()
+		return nil, errBusy
 	}
-	return own
+	return func() {
+		hold.Release()
+		member.Leave()
+	}, nil
 }

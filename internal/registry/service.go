@@ -71,8 +71,10 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
@@ -92,8 +94,9 @@ var errNoLeader = errors.New(config.SchemasTopic + " has no leader")
 
 // Options of a Service. All are required, except Dial and Board.
 type Options struct {
-	Broker *broker.Broker
-	Access access.HTTP
+	Broker  *broker.Broker
+	Access  access.HTTP
+	Clients *fair.Table
 	// Dial connects to the HTTP ports of other nodes, as this node. Default: TCP.
 	Dial   dial.Func
 	Now    func() time.Time
@@ -106,10 +109,7 @@ type Service struct {
 	opts    Options
 	mux     *http.ServeMux
 	peers   *adminclient.Client
-	bodies  *limit        // bytes of requests
-	sending *limit        // bytes of large responses
-	working *limit        // schemas that are being parsed or compared
-	listing *limit        // requests of large routes
+	limits  limits
 	console chan struct{} // held while the console compiles a schema
 	leaders coordinator.Set[*leader]
 }
@@ -123,7 +123,7 @@ func New(opts Options) *Service {
 	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 16, 30*time.Second
 	s := &Service{
 		opts: opts, peers: adminclient.New(transport), console: make(chan struct{}, 1),
-		bodies: newLimit(maxBody, 8*maxBody), sending: newLimit(2*maxListed, 8*maxListed), working: newLimit(1, 2), listing: newLimit(1, 2),
+		limits: newLimits(opts.Clients),
 	}
 	s.mux = s.routes()
 	return s
@@ -165,6 +165,9 @@ func (s *Service) dispatch(ctx context.Context, c *call) (response, error) {
 		awaitsCopy := c.mayAwaitCopy() && unknown(resp, err) && time.Since(began) < copyWait && s.opts.Broker.MirrorHold(config.SchemasTopic).Mirror != ""
 		if !awaitsLeader && !awaitsCopy {
 			return resp, err
+		}
+		if !c.console {
+			owner.Of(ctx).Waits()
 		}
 		select {
 		case <-changed:

@@ -77,8 +77,8 @@ type Config struct {
 	// compression (--http-max-request-bytes). Default 4 MiB; at least 1 KiB, at most
 	// 64 MiB.
 	HTTPMaxRequestBytes int
-	// HTTPMaxRequests is how many requests to the HTTP gateway are answered at once,
-	// and as many streams beside them; further ones are refused (--http-max-requests).
+	// HTTPMaxRequests is how many requests to the HTTP gateway work at once. As many
+	// may wait, and as many be streams (--http-max-requests).
 	// Default 256.
 	HTTPMaxRequests int
 	// HTTPAllowedHosts are names by which HTTP gateway and dashboard may be called, besides IP

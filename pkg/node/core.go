@@ -29,6 +29,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/rollback"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
+	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/transactions"
@@ -160,7 +161,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 // openReplicas builds what writes, repairs, compacts and removes the replicas' segments.
 func (n *Node) openReplicas() (err error) {
 	c, memory, files := &n.cfg, n.cfg.memory(), openDescriptors()
-	if files < fewDescriptors {
+	if files < resources.FewOpenFiles {
 		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
 	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), Ledger: n.disks.Data, Workers: c.cores().SegmentWriters(),

@@ -2,12 +2,10 @@ package node
 
 import (
 	"log/slog"
-	"math"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -16,16 +14,7 @@ import (
 // out: half for clients, so that however many come the log can begin a new file.
 type descriptors int
 
-// fewDescriptors are less than a node with some hundred partitions and clients wants.
-const fewDescriptors = 4096
-
-func openDescriptors() descriptors {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return fewDescriptors
-	}
-	return descriptors(min(limit.Cur, math.MaxInt32))
-}
+func openDescriptors() descriptors { return descriptors(resources.OpenFiles()) }
 
 // clients is how many connections the Kafka server takes, at most its default.
 func (d descriptors) clients() int { return min(max(int(d)/2, 1), 10_000) }

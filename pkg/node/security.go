@@ -164,7 +164,7 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
 		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession, BuiltInCA: n.cfg.credentials.BuiltIn(),
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log, Board: n.cfg.board,
-		OnDeny: n.keyring.Disconnect, Quotas: n.quotas,
+		OnDeny: n.keyring.Disconnect, Quotas: n.quotas, Clients: n.clients,
 	}
 	if opts.MappingRules, err = pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
 		return err

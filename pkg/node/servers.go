@@ -76,12 +76,12 @@ func (n *Node) openServers() error {
 	if err := n.openHTTPGateway(); err != nil {
 		return err
 	}
-	n.schemas = schemaregistry.New(schemaregistry.Options{Broker: n.broker, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward), Now: n.clock.Now, Logger: n.log, Board: n.cfg.board})
+	n.schemas = schemaregistry.New(schemaregistry.Options{Broker: n.broker, Clients: n.clients, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward), Now: n.clock.Now, Logger: n.log, Board: n.cfg.board})
 	if err := n.openDashboard(); err != nil {
 		return err
 	}
 	n.gateway, err = httpapi.New(httpapi.Options{
-		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.availability, Impaired: n.monitor.SpaceError, Alive: n.Alive,
+		Listener: n.httpLn, Clients: n.clients, MaxConnections: openDescriptors().web(), Ready: n.availability, Impaired: n.monitor.SpaceError, Alive: n.Alive,
 		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
 		Probes:   httpapi.Probes{Startup: n.startup, Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
@@ -150,7 +150,7 @@ func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
 // openHTTPGateway makes the services of the HTTP port.
 func (n *Node) openHTTPGateway() (err error) {
 	n.http, err = rpc.New(rpc.Options{
-		Writers: &n.writers,
+		Writers: &n.writers, Clients: n.clients,
 		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.availability, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward),
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer, Now: n.clock.SystemNow,
 		Limits: rpc.Limits{
@@ -207,7 +207,7 @@ func (n *Node) openDashboard() error {
 			submitted, err := httpapi.Submit(ctx, n.admin, "", op)
 			return submitted.ID, err
 		},
-		Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(n.cfg.DialForward), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+		Clients: n.clients, Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(n.cfg.DialForward), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
 }

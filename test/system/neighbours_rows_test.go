@@ -26,6 +26,7 @@ func TestEachResourceHasAScenario(t *testing.T) {
 			filled[string(match[1])] = true
 		}
 	}
+	filled[fair.PasswordHashes.Name] = true // it needs a secured cluster: see TestHashingIsBoundedForEachOwner
 	for _, r := range fair.Resources {
 		if !filled[r.Name] {
 			t.Errorf("no neighbourScenario fills %s: add one, as neighbours_test.go describes", r.Name)

@@ -43,6 +43,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pki"
@@ -70,6 +71,8 @@ type Options struct {
 	DenyFile string
 	// OnDeny is called with the principals that were added to DenyFile. It may be nil.
 	OnDeny func(principals []string)
+	// Clients makes the pool for hashing passwords. Default: a table of its own.
+	Clients *fair.Table
 	// Quotas limit the connections that clients make to gateways. It may be nil.
 	Quotas *quota.Limiter
 	// SignOn logs browsers in. It may be nil. If not, it needs Tokens, and LogOut to add to Policy's logouts.
@@ -99,8 +102,11 @@ type Gate struct {
 
 // New returns a gate that has read the deny file.
 func New(opts Options) (*Gate, error) {
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
+	}
 	g := &Gate{
-		opts: opts, passwords: newPasswords(max(runtime.GOMAXPROCS(0)/2, 1)),
+		opts: opts, passwords: newPasswords(opts.Clients, max(runtime.GOMAXPROCS(0)/2, 1)),
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftsman_logins_total", Help: "Attempts to log in, by mechanism and result. Each HTTP request is one."}, []string{"mechanism", "result"}),
 		denials: prometheus.NewCounterVec(prometheus.CounterOpts{

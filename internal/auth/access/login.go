@@ -210,7 +210,7 @@ func (g *Gate) password(ctx context.Context, c *auth.Caller, user, password stri
 		return fmt.Errorf("%w: it has no metadata yet", ErrUnavailable)
 	}
 	c.Principal, c.Incarnation = claimed(policy, user), policy.Users[user].Incarnation()
-	return g.passwords.check(ctx, policy, user, password)
+	return g.passwords.check(ctx, policy, c, user, password)
 }
 
 func (g *Gate) token(ctx context.Context, c *auth.Caller, authzid, token string) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
 	"github.com/raftsman/raftsman/internal/auth/sasl"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/pki"
 )
 
@@ -73,21 +75,28 @@ func TestWithoutMetadataOnlyNodesLogIn(t *testing.T) {
 	}
 }
 
-func TestHashingIsBounded(t *testing.T) {
-	r, p := newRig(t, Options{}), newPasswords(1)
-	if err := p.check(t.Context(), r.policy, "alice", password); err != nil {
+func TestHashingIsBoundedForEachOwner(t *testing.T) {
+	r := newRig(t, Options{})
+	p := newPasswords(fair.NewTable(), 1)
+	flooder := &auth.Caller{Principal: "User:alice", Host: netip.MustParseAddr("192.0.2.1")}
+	if err := p.check(t.Context(), r.policy, flooder, "alice", password); err != nil {
 		t.Fatal(err)
 	}
-	p.hashing <- struct{}{}
+	flood := p.hashing.Hold(p.clients.Join(hasher(flooder), nil).Client, nil)
+	flood.Force(2)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, user := range []string{"alice", "nobody"} {
-		if err := p.check(ended, r.policy, user, "guess"); !errors.Is(err, ErrUnavailable) {
+		if err := p.check(ended, r.policy, flooder, user, "guess"); !errors.Is(err, ErrUnavailable) {
 			t.Errorf("%s: %v", user, err)
 		}
 	}
-	if err := p.check(ended, r.policy, "alice", password); err != nil {
+	if err := p.check(ended, r.policy, flooder, "alice", password); err != nil {
 		t.Errorf("a remembered password: %v", err)
+	}
+	other := &auth.Caller{Principal: "User:bob", Host: flooder.Host}
+	if err := p.check(ended, r.policy, other, "bob", "guess"); err == nil || errors.Is(err, ErrUnavailable) {
+		t.Errorf("another name has waited: %v", err)
 	}
 }
 

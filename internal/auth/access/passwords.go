@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/sasl"
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 const maxRemembered = 10_000
@@ -18,18 +19,30 @@ const maxRemembered = 10_000
 // can ask for it, so few hashes run at once. A correct password is remembered as a keyed digest,
 // since an HTTP client sends it with every request.
 type passwords struct {
-	hashing chan struct{}
+	clients *fair.Table
+	hashing *fair.Pool
 	key     []byte
 
 	mu      *sync.Mutex
 	correct map[string]struct{} // digests of a verifier's key with its password
 }
 
-func newPasswords(atOnce int) passwords {
-	return passwords{hashing: make(chan struct{}, atOnce), key: []byte(rand.Text()), mu: new(sync.Mutex), correct: make(map[string]struct{})}
+func newPasswords(clients *fair.Table, atOnce int) passwords {
+	return passwords{
+		clients: clients,
+		hashing: clients.NewPool(fair.PasswordHashes, int64(atOnce)),
+		key:     []byte(rand.Text()),
+		mu:      new(sync.Mutex),
+		correct: make(map[string]struct{}),
+	}
 }
 
-func (p passwords) check(ctx context.Context, policy *auth.Policy, name, password string) error {
+// hasher is whom a hash counts for: the caller's address and the name that it claims, because it is no user yet.
+func hasher(c *auth.Caller) fair.Identity {
+	return fair.Identity{ClientID: "login as " + c.Principal, Host: c.Host}
+}
+
+func (p passwords) check(ctx context.Context, policy *auth.Policy, c *auth.Caller, name, password string) error {
 	user, known := policy.Users[name]
 	v, h := user.Strongest()
 	if !known { // it takes as long to fail
@@ -43,13 +56,14 @@ func (p passwords) check(ctx context.Context, policy *auth.Policy, name, passwor
 	if remembered {
 		return nil
 	}
-	select {
-	case p.hashing <- struct{}{}:
-	case <-ctx.Done():
+	member := p.clients.Join(hasher(c), nil)
+	defer member.Leave()
+	hold := p.hashing.Hold(member.Client, nil)
+	if hold.Wait(ctx, 1) != nil {
 		return fmt.Errorf("%w: too many logins at once", ErrUnavailable)
 	}
 	salted, err := h.Salted(password, v.Salt, v.Iterations)
-	<-p.hashing
+	hold.Release()
 	if err != nil || subtle.ConstantTimeCompare(h.Verifier(salted, v.Salt, v.Iterations).StoredKey, v.StoredKey) != 1 || !known {
 		return sasl.ErrCredentials
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/tracing"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -39,6 +40,9 @@ const (
 	seedTimeout  = 2 * time.Second  // for etcd to say where nodes are
 	gatewayAlive = 10 * time.Second // the client notices a dead endpoint in time for a lease of this life
 )
+
+// httpShare is the divisor that makes the HTTP connections of the open-file limit.
+const httpShare = 4
 
 // gatewayFlags are the settings of raftsman gateway.
 type gatewayFlags struct {
@@ -81,7 +85,7 @@ Beyond loopback a gateway must have a certificate, or be told --insecure.`,
 	f.StringVar(&c.HTTPAddr, "http-addr", "127.0.0.1:8080", "address to serve HTTP on: health, metrics, the HTTP gateway")
 	f.StringSliceVar(&g.httpNodes, "http-nodes", nil, "HTTP addresses of one or more nodes, HOST:PORT,...; the others are found through them")
 	f.IntVar(&g.http.MaxRequestBytes, "http-max-request-bytes", 4<<20, "maximum bytes of a request to the HTTP gateway")
-	f.IntVar(&g.http.MaxRequests, "http-max-requests", 256, "maximum concurrent requests to the HTTP gateway, and as many streams; further ones are refused")
+	f.IntVar(&g.http.MaxRequests, "http-max-requests", 256, "maximum working requests to the HTTP gateway; as many may wait, and as many be streams")
 	f.StringSliceVar(&g.http.AllowedHosts, "http-allowed-hosts", nil, "host names that the HTTP gateway accepts, besides addresses, localhost and the host's own name; * is any")
 	f.StringSliceVar(&g.http.AllowedOrigins, "http-allowed-origins", nil, "origins of web pages that may call the HTTP gateway, such as https://ops.example.com; * is any")
 	f.StringVar(&c.Cluster, "cluster", "default", "name of the cluster, part of its keys in etcd")
@@ -182,7 +186,9 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	open := keyring.Dial(dial.TCP(seedTimeout), tlsnet.Target{Plaintext: plaintext})
 	kafkaSeeds := &nodeSeeds{nodes: g.nodes, of: func(n cluster.Node) string { return kafkaOf(n, listener) }, etcd: etcd, keys: keys, log: log}
 	webSeeds := &nodeSeeds{nodes: g.httpNodes, of: func(n cluster.Node) string { return n.HTTP }, etcd: etcd, keys: keys, log: log}
-	web, err := rpc.NewProxy(rpc.ProxyOptions{Seeds: webSeeds.addresses, Dial: open, Anonymous: plaintext, Limits: g.http, Logger: log})
+	web, err := rpc.NewProxy(rpc.ProxyOptions{
+		Seeds: webSeeds.addresses, Dial: open, Anonymous: plaintext, Unsecured: keyring == nil, Clients: clients, Limits: g.http, Logger: log,
+	})
 	if err != nil {
 		return err
 	}
@@ -200,8 +206,9 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		return exitcode.Invalid(err)
 	}
 	serving := httpapi.Options{
-		Listener: httpLn, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, KafkaAddrs: []string{told}, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
-		Logger: log, API: web.Handler(), APIPaths: rpc.ProxyPaths(),
+		Listener: httpLn, Clients: clients, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, KafkaAddrs: []string{told}, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
+		MaxConnections: min(resources.OpenFiles()/httpShare, httpapi.DefaultConnections),
+		Logger:         log, API: web.Handler(), APIPaths: rpc.ProxyPaths(),
 		Hosts:   guard.Named(g.http.AllowedHosts, func() string { return "" }),
 		Keyring: keyring, Access: access.HTTP{Anonymous: plaintext}, PublicMetrics: g.etcd.cfg.Security.PublicMetrics,
 	}

@@ -85,7 +85,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.HTTPAddr, "http-addr", "127.0.0.1:8080", "address to serve HTTP on: health, metrics, gateway")
 	f.StringVar(&c.HTTPAdvertise, "http-advertise", "", "advertised HTTP address (default: the bound address)")
 	f.IntVar(&c.HTTPMaxRequestBytes, "http-max-request-bytes", 4<<20, "maximum bytes of a request to the HTTP gateway, uncompressed")
-	f.IntVar(&c.HTTPMaxRequests, "http-max-requests", 256, "maximum concurrent requests to the HTTP gateway, and as many streams; further ones are refused")
+	f.IntVar(&c.HTTPMaxRequests, "http-max-requests", 256, "maximum working requests to the HTTP gateway; as many may wait, and as many be streams")
 	f.StringSliceVar(&c.HTTPAllowedHosts, "http-allowed-hosts", nil, "host names that the HTTP gateway accepts, besides addresses, localhost and the node's own name; * is any")
 	f.StringSliceVar(&c.HTTPAllowedOrigins, "http-allowed-origins", nil, "origins of web pages that may call the HTTP gateway, such as https://ops.example.com; * is any")
 	f.BoolVar(&c.HTTPAllowActions, "http-allow-actions", false, "without security: offer the console's actions to other machines too, not only on loopback")

@@ -94,6 +94,7 @@ func (c *Client) Open(ctx context.Context, r Request) (*http.Response, error) {
 		}
 	}
 	req.Header.Set(guard.HeaderProgram, "raftsman")
+	req.Header.Set("User-Agent", "raftsman") // its client id
 	if r.ContentType != "" {
 		req.Header.Set("Content-Type", r.ContentType)
 	} else if req.Method != http.MethodGet {

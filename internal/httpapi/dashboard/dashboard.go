@@ -19,8 +19,10 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/trend"
 )
@@ -46,6 +48,8 @@ type Options struct {
 	Known guard.Hosts
 	// Gate authorizes the caller in a request's context. Default: security is off.
 	Gate *access.Gate
+	// Clients makes the pools. Default: a table of its own.
+	Clients *fair.Table
 	// Quotas limit the records that viewers read and write. Default: none.
 	Quotas *quota.Limiter
 	// Dial connects to the Kafka and HTTP ports of nodes, as this node. Default: TCP.
@@ -76,7 +80,7 @@ type Options struct {
 // Dashboard serves the page and what it shows.
 type Dashboard struct {
 	opts   Options
-	mux    *http.ServeMux
+	mux    http.Handler
 	files  map[string]file
 	page   string // a digest of the files
 	client *adminclient.Client
@@ -91,7 +95,8 @@ type Dashboard struct {
 	history history
 	traffic traffic
 
-	searches, scanning chan struct{} // places
+	viewers, searches *fair.Pool
+	scanning          chan struct{} // places, which the few searches take in turn
 }
 
 // New returns a dashboard that shows something once Run is called.
@@ -101,6 +106,9 @@ func New(opts Options) (*Dashboard, error) {
 	}
 	if opts.Changed == nil {
 		opts.Changed = func() <-chan struct{} { return nil }
+	}
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
 	}
 	if opts.Brokers == nil {
 		opts.Brokers = func() []string { return nil }
@@ -131,10 +139,12 @@ func New(opts Options) (*Dashboard, error) {
 	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 1, 10*time.Second
 	d := &Dashboard{
 		opts: opts, files: files, page: page, kafka: newKafkaSide(opts.Brokers, opts.Dial, opts.Now),
-		client: adminclient.New(transport), searches: make(chan struct{}, maxSearches), scanning: make(chan struct{}, maxScanning),
-		hub: hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
+		client: adminclient.New(transport), scanning: make(chan struct{}, maxScanning),
+		viewers:  opts.Clients.NewPool(fair.ConsoleViewers, maxWatchers),
+		searches: opts.Clients.NewPool(fair.ConsoleSearches, maxSearches),
+		hub:      hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
 	}
-	d.mux = d.routes()
+	d.mux = owner.Watch(opts.Clients, nil, d.routes())
 	return d, nil
 }
 

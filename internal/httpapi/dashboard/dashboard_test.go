@@ -198,9 +198,6 @@ func TestManyWatchersCostOneLook(t *testing.T) {
 		for range maxWatchers {
 			all = append(all, join(t, d))
 		}
-		if d.hub.join(nil) != nil {
-			t.Error("there is no limit")
-		}
 		for _, watcher := range all {
 			next(t, watcher)
 		}

@@ -16,6 +16,8 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/delivery/redrive"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 const (
@@ -181,8 +183,33 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 	}
 }
 
+// place returns a place in a pool, or nil. The request's context ends when it has to give way.
+func place(r *http.Request, pool *fair.Pool) *fair.Hold {
+	request := owner.Of(r.Context())
+	request.Interruptible()
+	hold := pool.Hold(request.Client(), request)
+	if !hold.Seize(1) {
+		return nil
+	}
+	return &hold
+}
+
+// streamPlace is place for a response that may have no end.
+func streamPlace(r *http.Request, pool *fair.Pool) *fair.Hold {
+	if !owner.Of(r.Context()).Stream() {
+		return nil
+	}
+	return place(r, pool)
+}
+
 // events sends messages until the client goes or the node stops.
 func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
+	hold := streamPlace(r, d.viewers)
+	if hold == nil {
+		d.tooMany(w)
+		return
+	}
+	defer hold.Release()
 	viewer := d.viewer(r.Context())
 	watcher := d.hub.join(viewer.filter())
 	if watcher == nil {
@@ -216,6 +243,12 @@ func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
 
 // once sends the whole state.
 func (d *Dashboard) once(w http.ResponseWriter, r *http.Request) {
+	hold := place(r, d.viewers)
+	if hold == nil {
+		d.tooMany(w)
+		return
+	}
+	defer hold.Release()
 	watcher := d.hub.join(d.viewer(r.Context()).filter())
 	if watcher == nil {
 		d.tooMany(w)
@@ -237,7 +270,7 @@ func (d *Dashboard) once(w http.ResponseWriter, r *http.Request) {
 
 func (d *Dashboard) tooMany(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "5")
-	refuse(w, http.StatusServiceUnavailable, fmt.Sprintf("%d pages are open on this node already, or it is stopping", maxWatchers), "close some, or open the dashboard of another node")
+	refuse(w, http.StatusServiceUnavailable, fmt.Sprintf("%d pages are open on this node already, or it is stopping or out of connections", maxWatchers), "close some, or open the dashboard of another node")
 }
 
 func reply(w http.ResponseWriter, status int, value any) {

@@ -7,12 +7,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"path"
 	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -145,9 +147,12 @@ func TestState(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &m); err != nil || !m.Reset || m.Set["cluster"] == nil || resp.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %v %s %v", resp.Status, body, err)
 	}
-	for range maxWatchers {
-		join(t, d)
+	pages := d.viewers.Hold(d.opts.Clients.Join(fair.Identity{}, nil).Client, nil)
+	pages.Force(maxWatchers)
+	if resp, body := fetch(t, url+"/api/dashboard/state"); resp.StatusCode != 200 {
+		t.Errorf("beside another owner's pages: %v %s", resp.Status, body)
 	}
+	pages.Transfer(d.opts.Clients.Join(fair.Identity{ClientID: "Go-http-client", Host: netip.MustParseAddr("127.0.0.1")}, nil).Client)
 	if resp, body := fetch(t, url+"/api/dashboard/state"); resp.StatusCode != 503 || !strings.Contains(body, "64 pages") || resp.Header.Get("Retry-After") == "" {
 		t.Errorf("got %v %s", resp.Status, body)
 	}

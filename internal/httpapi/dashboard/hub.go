@@ -56,11 +56,11 @@ type hub struct {
 }
 
 // join adds a watcher, who gets the last state if that is of now, else the next;
-// nil: there are too many, or the node stops.
+// nil: the node stops.
 func (h *hub) join(filter func(items) items) *watcher {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.closed || len(h.watchers) >= maxWatchers {
+	if h.closed {
 		return nil
 	}
 	w := &watcher{c: make(chan []byte, behind), whole: true, filter: filter}

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/schema"
@@ -82,13 +83,12 @@ type search struct {
 }
 
 func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
-	select {
-	case d.searches <- struct{}{}:
-		defer func() { <-d.searches }()
-	default:
-		refuse(w, http.StatusServiceUnavailable, fmt.Sprintf("%d searches are running on this node", maxSearches), "stop one, or use another node")
+	hold := streamPlace(r, d.searches)
+	if hold == nil {
+		refuse(w, http.StatusServiceUnavailable, fmt.Sprintf("%d searches are running on this node, or it is out of connections", maxSearches), "stop one, or use another node")
 		return
 	}
+	defer hold.Release()
 	var s search
 	c := d.call(r)
 	err := readBody(w, r, &s.searchRequest)
@@ -115,7 +115,7 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 		return cmp.Or(enc.Encode(e), rc.Flush())
 	}
 	if s.state.End, err = s.run(r.Context(), d); err != nil {
-		s.state.End, s.state.Error = "failed", err.Error()
+		s.state.End, s.state.Error = "failed", cmp.Or(owner.Interruption(r.Context()), err).Error()
 	}
 	if s.export != nil {
 		_ = c.audit(auth.Topic(s.Topic), fmt.Sprintf("export of %d records as %s", s.export.records, s.Export), err) // the state has the error

@@ -3,7 +3,9 @@ package rpc
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,10 +14,12 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
+	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/schema"
 )
@@ -30,21 +34,32 @@ type admission struct {
 	limits Limits
 	hosts  guard.Hosts
 	errors *connect.ErrorWriter
-	// identify authenticates a request; nil on a gateway, whose nodes do.
+	// identify authenticates a request. On a gateway, whose nodes do that, it only tells clients apart.
 	identify func(*http.Request) (auth.Caller, error)
-	// Health checks need no login, so they have their own places.
-	calls, streams, checks *places
+	// seesOwners reports whether the caller in ctx may be told who fills a pool.
+	seesOwners func(context.Context) bool
+	clients    *fair.Table
+	places     places
 }
 
-func newAdmission(limits Limits, self func() string) *admission {
+func newAdmission(limits Limits, clients *fair.Table, self func() string) *admission {
 	return &admission{
-		limits: limits, hosts: guard.Named(limits.AllowedHosts, self), errors: connect.NewErrorWriter(codecs()...),
-		calls: newPlaces(limits.MaxRequests), streams: newPlaces(limits.MaxRequests), checks: newPlaces(limits.MaxRequests),
+		limits:     limits,
+		hosts:      guard.Named(limits.AllowedHosts, self),
+		errors:     connect.NewErrorWriter(codecs()...),
+		identify:   unverifiedCaller,
+		seesOwners: func(context.Context) bool { return false },
+		clients:    clients,
+		places:     newPlaces(clients, int64(limits.MaxRequests)),
 	}
 }
 
+func isCheck(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/")
+}
+
 func (g *admission) wrap(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return owner.Watch(g.clients, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := g.admit(w, r); err != nil {
 			g.refuse(w, r, err)
 			return
@@ -57,52 +72,107 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 		if peer := tlsnet.PeerOfRequest(r.Context()); peer.Encrypted && peer.Identity.Role == auth.Client {
 			r.Header.Del(HeaderHops)
 		}
-		isCheck := strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/")
-		if g.identify != nil && !isCheck {
+		ctx := r.Context()
+		request := owner.Of(ctx)
+		request.Interruptible()
+		if !isCheck(r) {
 			caller, err := g.identify(r)
 			if err != nil {
 				g.refuse(w, r, explained(err))
 				return
 			}
-			r = r.WithContext(auth.WithCaller(r.Context(), caller))
+			ctx = auth.WithCaller(ctx, request.Identify(caller))
 		}
-		places, maxBody := g.calls, int64(g.limits.MaxRequestBytes)+envelope
-		if isCheck {
-			places, maxBody = g.checks, envelope
-		} else if httpapi.IsStream(r) {
-			places = g.streams
-		}
-		p := places.take(w, r)
-		if p == nil {
+		seat, err := g.seat(ctx, w, r)
+		if err != nil {
 			w.Header().Set("Retry-After", "1")
-			g.refuse(w, r, refuse(connect.CodeResourceExhausted, "this node is already serving %d requests (--http-max-requests): retry soon, or use another node", places.limit))
+			g.refuse(w, r, withWritten(r, err, "no"))
 			return
 		}
-		defer places.release(p)
-		// A copy: the server has to find its own body, to see that it was not read to its
-		// end and that the connection can't be used again.
-		var after []func()
-		defer func() {
-			for _, f := range after {
-				f()
-			}
-		}()
-		bounded := *r.WithContext(context.WithValue(context.WithValue(r.Context(), admittedKey{}, p), afterKey{}, &after))
-		bounded.Body = http.MaxBytesReader(w, p, maxBody)
-		if strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // its body lasts as long as the stream
-			_ = p.rc.SetReadDeadline(time.Time{})
-		}
-		next.ServeHTTP(p, &bounded)
-		if accepted := w.Header().Get("Accept-Post"); accepted != "" { // connect has answered 415, without a body
-			fmt.Fprintf(w, "the Content-Type is %.100q: send Content-Type: application/json, or application/connect+json for a stream; this call takes %s\n", r.Header.Get("Content-Type"), accepted)
-		}
-	})
+		defer seat.leave()
+		g.serve(ctx, w, r, next)
+	}))
 }
 
-type (
-	admittedKey struct{}
-	afterKey    struct{}
-)
+// seat finds a place for a request that has its owner.
+func (g *admission) seat(ctx context.Context, w http.ResponseWriter, r *http.Request) (*seat, *connect.Error) {
+	request := owner.Of(ctx)
+	request.Client() // a health check has no caller
+	if isStream(r) && !request.Stream() {
+		w.Header().Set("Connection", "close")
+		return nil, refuse(connect.CodeUnavailable, "all HTTP connections of this node are in use: use another node, or raise its open-file limit")
+	}
+	pool := g.places.poolFor(r)
+	if taken := g.places.take(pool, request); taken != nil {
+		return taken, nil
+	}
+	return nil, refuse(connect.CodeResourceExhausted, "all %d places of %s (--http-max-requests) are taken%s: retry soon, or use another node",
+		pool.Size(), pool.Name, g.blame(ctx, pool))
+}
+
+// blame is largestOwner, for a caller who may know.
+func (g *admission) blame(ctx context.Context, pool *fair.Pool) string {
+	if !g.seesOwners(ctx) {
+		return ""
+	}
+	return largestOwner(pool)
+}
+
+// withWritten sets HeaderWritten if the error is that of a Produce.
+func withWritten(r *http.Request, err *connect.Error, written string) *connect.Error {
+	if r.URL.Path == raftsmanv1connect.RecordServiceProduceProcedure {
+		err.Meta().Set(HeaderWritten, written)
+	}
+	return err
+}
+
+// serve runs a request that has a place.
+func (g *admission) serve(ctx context.Context, w http.ResponseWriter, r *http.Request, next http.Handler) {
+	var after []func()
+	defer func() {
+		for _, f := range after {
+			f()
+		}
+	}()
+	maxBody := int64(g.limits.MaxRequestBytes) + envelope
+	if isCheck(r) {
+		maxBody = envelope
+	}
+	// A copy: the server has to find its own body, to see that it was not read to its
+	// end and that the connection can't be used again.
+	bounded := r.WithContext(context.WithValue(ctx, afterKey{}, &after))
+	bounded.Body = http.MaxBytesReader(w, interruptedBody{ReadCloser: r.Body, request: r}, maxBody)
+	controller := http.NewResponseController(w)
+	if strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // its body lasts as long as the stream
+		_ = controller.SetReadDeadline(time.Time{})
+	}
+	if isStream(r) {
+		w = streamWriter{ResponseWriter: w, controller: controller}
+	}
+	next.ServeHTTP(w, bounded)
+	if accepted := w.Header().Get("Accept-Post"); accepted != "" { // connect has answered 415, without a body
+		fmt.Fprintf(w, "the Content-Type is %.100q: send Content-Type: application/json, or application/connect+json for a stream; this call takes %s\n", r.Header.Get("Content-Type"), accepted)
+	}
+}
+
+// interruptedBody fails with a retriable error when its request has given way.
+type interruptedBody struct {
+	io.ReadCloser
+	request *http.Request
+}
+
+func (b interruptedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == nil || errors.Is(err, io.EOF) {
+		return n, err
+	}
+	if gave := gaveWay(b.request.Context()); gave != nil {
+		return 0, withWritten(b.request, gave, "no")
+	}
+	return n, err
+}
+
+type afterKey struct{}
 
 // afterAnswer has f called when the answer to ctx's request was written.
 func afterAnswer(ctx context.Context, f func()) {
@@ -118,6 +188,10 @@ func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.
 	if err.Code() == connect.CodeUnauthenticated {
 		w.Header().Set("WWW-Authenticate", access.Challenge)
 	}
+	if after := err.Meta().Get("Retry-After"); after != "" {
+		w.Header().Set("Retry-After", after)
+		err.Meta().Del("Retry-After")
+	}
 	if forRegistry(r) {
 		refuseForRegistry(w, err)
 		return
@@ -131,6 +205,8 @@ func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.
 		status = http.StatusTooManyRequests
 	} else if err.Code() == connect.CodeUnauthenticated {
 		status = http.StatusUnauthorized
+	} else if err.Code() == connect.CodeUnavailable {
+		status = http.StatusServiceUnavailable
 	}
 	http.Error(w, err.Message(), status)
 }

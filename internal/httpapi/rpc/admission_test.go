@@ -1,15 +1,16 @@
 package rpc
 
 import (
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
 func TestGuardKnowsWhoAsks(t *testing.T) {
-	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1, AllowedHosts: []string{"logs.example.com"}, AllowedOrigins: []string{"https://ops.example.com"}},
+	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1, AllowedHosts: []string{"logs.example.com"}, AllowedOrigins: []string{"https://ops.example.com"}}, fair.NewTable(),
 		func() string { return "node-1.internal:8080" })
 	h := g.wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
 	for _, c := range []struct {
@@ -54,7 +55,7 @@ func TestGuardKnowsWhoAsks(t *testing.T) {
 }
 
 func TestGuardAdmitsLinksButNotToProcedures(t *testing.T) {
-	g := newAdmission(Limits{}, func() string { return "" })
+	g := newAdmission(Limits{}, fair.NewTable(), func() string { return "" })
 	for path, want := range map[string]bool{"/health.json": true, "/raftsman.v1.RecordService/Fetch": false} {
 		r := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)
 		r.Header.Set("Sec-Fetch-Site", "cross-site")
@@ -66,7 +67,7 @@ func TestGuardAdmitsLinksButNotToProcedures(t *testing.T) {
 }
 
 func TestGuardAnswersPreflight(t *testing.T) {
-	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1, AllowedOrigins: []string{"https://ops.example.com"}}, func() string { return "" })
+	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1, AllowedOrigins: []string{"https://ops.example.com"}}, fair.NewTable(), func() string { return "" })
 	h := g.wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a preflight reached the services") }))
 	for origin, want := range map[string]int{"https://ops.example.com": 204, "https://evil.example": 403} {
 		r := httptest.NewRequest(http.MethodOptions, "http://127.0.0.1/raftsman.v1.RecordService/Produce", nil)
@@ -76,51 +77,6 @@ func TestGuardAnswersPreflight(t *testing.T) {
 		h.ServeHTTP(w, r)
 		if w.Code != want {
 			t.Errorf("%s: %d, want %d", origin, w.Code, want)
-		}
-	}
-}
-
-// What is under way at once is bounded, calls and streams apart, and the refusal is
-// one that the client understands.
-func TestGuardBoundsRequests(t *testing.T) {
-	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1}, func() string { return "" })
-	inside, leave := make(chan struct{}), make(chan struct{})
-	srv := httptest.NewServer(g.wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		inside <- struct{}{}
-		<-leave
-	})))
-	defer srv.Close()
-	ask := func(method, kind string) (*http.Response, error) {
-		return http.Post(srv.URL+"/raftsman.v1."+method, kind, strings.NewReader("{}"))
-	}
-	ended := make(chan error, 2)
-	for _, m := range []string{"RecordService/Fetch", "RecordService/Consume"} {
-		go func() {
-			resp, err := ask(m, "application/json")
-			if err == nil {
-				resp.Body.Close()
-			}
-			ended <- err
-		}()
-		<-inside
-	}
-	for kind, want := range map[string]int{"application/json": 429, "application/grpc": 200} {
-		resp, err := ask("TopicService/ListTopics", kind)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-			t.Error(err)
-		}
-		resp.Body.Close()
-		if resp.StatusCode != want || want == 200 && resp.Trailer.Get("Grpc-Status") != "8" {
-			t.Errorf("%s: %d %v %v", kind, resp.StatusCode, resp.Header, resp.Trailer)
-		}
-	}
-	close(leave)
-	for range 2 {
-		if err := <-ended; err != nil {
-			t.Error(err)
 		}
 	}
 }

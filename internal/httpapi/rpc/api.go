@@ -20,7 +20,9 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/tracing"
@@ -64,7 +66,7 @@ type Peer struct {
 // Limits bound what clients can make a node hold. Zero means the default.
 type Limits struct {
 	MaxRequestBytes int // of a request, without compression; default 4 MiB
-	MaxRequests     int // under way at once, and as many streams beside them; default 256
+	MaxRequests     int // that work at once; as many may wait, and as many be streams; default 256
 	// ReadMemory bounds the records that readers hold; default 512 MiB.
 	ReadMemory int64
 	// AllowedHosts are names by which clients may call the node, besides its own;
@@ -90,6 +92,8 @@ func (l *Limits) setDefaults() {
 // Options of a Gateway. Backend, Kafka and Logger are needed.
 type Options struct {
 	Backend Backend
+	// Clients makes the pools. Default: a table of its own.
+	Clients *fair.Table
 	// Writers hears of producers. It may be nil.
 	Writers *kafka.Writers
 	// Kafka is the address by which the node's own Kafka server is known to clients of
@@ -120,7 +124,7 @@ type Gateway struct {
 	peers     *peers
 	producers *producers
 	admission *admission
-	memory    *memory
+	memory    *fair.Pool // of readers
 	handler   http.Handler
 	tracer    *tracing.Tracer
 
@@ -143,15 +147,19 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Dial == nil {
 		opts.Dial = dial.TCP(peerDial)
 	}
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
+	}
 	opts.Limits.setDefaults()
 	g := &Gateway{backend: opts.Backend, now: opts.Now, gate: opts.Access.Gate, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
 	g.writers = cmp.Or(opts.Writers, new(kafka.Writers))
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.memory = newMemory(opts.Limits.ReadMemory)
+	g.memory = opts.Clients.NewPool(fair.HTTPReaders, opts.Limits.ReadMemory)
 	g.peers = newPeers(g.backend, opts.Dial)
 	g.producers = newProducers(func(ctx context.Context) (*v1.Producer, error) { return g.initProducer(auth.WithCaller(ctx, g.self())) })
-	g.admission = newAdmission(opts.Limits, func() string { return opts.Backend.Peer(opts.Backend.NodeID()).HTTP })
+	g.admission = newAdmission(opts.Limits, opts.Clients, func() string { return opts.Backend.Peer(opts.Backend.NodeID()).HTTP })
 	g.admission.identify = opts.Access.Identify
+	g.admission.seesOwners = func(ctx context.Context) bool { return g.sees(ctx, auth.Describe, auth.Cluster()) }
 	var err error
 	if g.admin, err = newAdmin(opts.Kafka, func() net.Conn { return opts.Backend.Connect(g.self()) }, opts.Dial); err != nil {
 		return nil, err
@@ -244,7 +252,7 @@ func (a *answers) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		resp, err := a.g.guarded(ctx, req, next)
 		self := strconv.Itoa(int(a.g.backend.NodeID()))
 		if err != nil {
-			e := explained(err)
+			e := explainedFor(ctx, req.Spec().Procedure, err)
 			if e.Meta().Get(HeaderAnswered) == "" {
 				e.Meta().Set(HeaderAnswered, self)
 			}
@@ -266,10 +274,22 @@ func (a *answers) WrapStreamingClient(next connect.StreamingClientFunc) connect.
 func (a *answers) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		if err := next(ctx, a.g.guardStream(ctx, conn)); err != nil {
-			return explained(err)
+			return explainedFor(ctx, conn.Spec().Procedure, err)
 		}
 		return nil
 	}
+}
+
+// explainedFor is explained, but knows that a procedure may have failed because it gave way.
+func explainedFor(ctx context.Context, procedure string, err error) *connect.Error {
+	e := explained(err)
+	switch {
+	case owner.Interruption(ctx) == nil, e.Meta().Get(HeaderWritten) != "":
+		return e
+	case reads[procedure]:
+		return gaveWay(ctx)
+	}
+	return gaveWayInDoubt(ctx)
 }
 
 // hops is how many nodes a request has passed.

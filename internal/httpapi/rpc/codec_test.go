@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -113,7 +114,7 @@ func TestDecodeInPieces(t *testing.T) {
 
 // decode returns the responses that batches of partition 2 make.
 func decode(t *testing.T, batches []byte, limit int64) ([]*v1.ConsumeResponse, error) {
-	return decodeWith(t.Context(), batches, &share{of: newMemory(limit)})
+	return decodeWith(t.Context(), batches, newShare(requestOf(t, fair.NewTable(), "app"), readerPool(limit)))
 }
 
 func decodeWith(ctx context.Context, batches []byte, held *share) (responses []*v1.ConsumeResponse, err error) {
@@ -129,23 +130,25 @@ func decodeWith(ctx context.Context, batches []byte, held *share) (responses []*
 // While others hold all memory, ordinary records are still served, and a batch that unpacks to
 // much waits.
 func TestDecodeWithoutMemory(t *testing.T) {
-	all := newMemory(1 << 20)
-	other := &share{of: all}
+	all := readerPool(1 << 20)
+	ctx := requestOf(t, fair.NewTable(), "app")
+	other := newShare(ctx, all)
 	if !other.try(1 << 20) {
 		t.Fatal("no memory")
 	}
 	batchOf := func(size int) []byte {
 		return encodeBatch([]*v1.Record{{Value: make([]byte, size), Time: stampOf(1)}}, v1.Compression_COMPRESSION_ZSTD, nil, time.Now())
 	}
-	if responses, err := decodeWith(t.Context(), batchOf(1000), &share{of: all}); err != nil || len(responses[0].Records) != 1 {
+	if responses, err := decodeWith(t.Context(), batchOf(1000), newShare(ctx, all)); err != nil || len(responses[0].Records) != 1 {
 		t.Errorf("a small record: %v, %v", responses, err)
 	}
-	large, done := &share{of: all}, make(chan error)
+	large := newShare(ctx, all)
+	done := make(chan error)
 	go func() {
 		_, err := decodeWith(t.Context(), batchOf(8<<20), large)
 		done <- err
 	}()
-	testwait.True(t, "the reader to wait", func() bool { return large.waiting.Load() > 0 })
+	testwait.True(t, "the reader to wait", func() bool { return all.Stats().Waiting > 0 })
 	other.release()
 	if err := <-done; err != nil {
 		t.Error(err)

@@ -21,7 +21,8 @@ import (
 const (
 	giveUpAfter = 30 * time.Second // without a replica to read a partition from
 	readAgain   = 100 * time.Millisecond
-	maxRead     = 1000 // partitions of one request
+	busyPause   = 500 * time.Millisecond // after a node had no place for the reader
+	maxRead     = 1000                   // partitions of one request
 	commitEvery = time.Second
 	// forwardedBytes bounds a response from another node, unless memory is set aside for it.
 	forwardedBytes = 4 << 20
@@ -249,6 +250,9 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 			r.large.Store(node, true)
 			return nil
 		}
+		if connect.CodeOf(err) == connect.CodeResourceExhausted { // the node is not to blame, and serves other owners
+			return pace.Sleep(ctx, busyPause)
+		}
 		if ctx.Err() != nil && context.Cause(ctx) != nil {
 			return context.Cause(ctx)
 		}
@@ -262,8 +266,7 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 
 // newShare returns the memory of one of the reading's goroutines.
 func (r *reading) newShare(ctx context.Context) *share {
-	s := &share{of: r.g.memory}
-	s.request, _ = ctx.Value(admittedKey{}).(*admitted)
+	s := newShare(ctx, r.g.memory)
 	if r.keeps {
 		r.sharesMu.Lock()
 		defer r.sharesMu.Unlock()
@@ -281,7 +284,7 @@ func (r *reading) release() {
 
 // starved reports whether a reading that has ended was waiting for memory.
 func (r *reading) starved() bool {
-	return slices.ContainsFunc(r.shares, func(s *share) bool { return s.waiting.Load() > 0 })
+	return slices.ContainsFunc(r.shares, func(s *share) bool { return s.starved })
 }
 
 // await waits for memory. A reading that keeps records ends with those instead.

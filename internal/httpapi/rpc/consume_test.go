@@ -13,6 +13,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -36,7 +37,7 @@ func (f failing) Connect(caller auth.Caller) net.Conn {
 // A replica that fails at once, and is the only one, is not asked without a pause.
 func TestReadingPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(requestOf(t, fair.NewTable(), "app"), 10*time.Second)
 		defer cancel()
 		asked := 0
 		b := failing{asked: func() {
@@ -44,7 +45,7 @@ func TestReadingPauses(t *testing.T) {
 				cancel()
 			}
 		}}
-		g := &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0))}
+		g := &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0)), memory: readerPool(1 << 20)}
 		r := &reading{g: g, topic: "t", next: map[int32]int64{0: 0}, seen: make(map[int32]bool), emit: func(*v1.ConsumeResponse) error { return nil }}
 		if err := r.run(ctx); err == nil || asked < 2 || asked > 1000 {
 			t.Errorf("it was asked %d times, %v", asked, err)
@@ -55,7 +56,7 @@ func TestReadingPauses(t *testing.T) {
 // What was on its way to a client that has gone is not committed: nobody knows whether
 // it came.
 func TestNothingIsCommittedOnceTheClientHasGone(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(requestOf(t, fair.NewTable(), "app"))
 	r := &reading{topic: "t", next: map[int32]int64{0: 0}, seen: make(map[int32]bool), emit: func(*v1.ConsumeResponse) error { return nil }}
 	b := failing{asked: func() {
 		_ = r.take(&v1.ConsumeResponse{Next: 5})
@@ -70,7 +71,7 @@ func TestNothingIsCommittedOnceTheClientHasGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.close()
-	r.g = &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0)), admin: admin}
+	r.g = &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0)), memory: readerPool(1 << 20), admin: admin}
 	if err := r.g.committing(ctx, r, "g"); !errors.Is(err, context.Canceled) || r.next[0] != 5 || asked.Load() > 0 {
 		t.Errorf("read up to %d, asked for a coordinator %d times, %v", r.next[0], asked.Load(), err)
 	}

@@ -32,8 +32,10 @@
 // # Bounds
 //
 // A request is bounded in size and in the number of its elements (codec.go), what is
-// under way at once in number (guard.go), calls and streams in time: a stream ends
-// when its client takes nothing for streamStall.
+// under way at once in number (places.go), calls and streams in time: a stream ends
+// when its client takes nothing for streamStall. Places and readers' memory (memory.go) are
+// shared by owner. The Kafka server counts a batch before it loads it, and a reader counts
+// a large response before it takes it from there.
 //
 // # Web pages
 //

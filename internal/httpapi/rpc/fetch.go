@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -9,8 +10,9 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/pace"
+
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 const (
@@ -68,6 +70,9 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 		resp.Msg.Records = append(resp.Msg.Records, c.Records...)
 		resp.Msg.Ends[c.Partition] = c.End
 		size += sizeOf(c.Records)
+		if size == 0 && len(resp.Msg.Ends) == len(r.next) && !behind() {
+			owner.Of(ctx).Waits()
+		}
 		return nil
 	}
 	r.enough = func() bool {
@@ -94,25 +99,6 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 		}
 	}
 	defer time.AfterFunc(wait, func() { set(&waited) }).Stop()
-	if wait > defaultWait { // a long poll gives its connection to one that finds no room
-		var yielding sync.WaitGroup
-		yielded := false
-		yielding.Go(func() {
-			_ = pace.Sleep(rctx, defaultWait) // the select looks at rctx
-			select {
-			case <-httpapi.Crowded(ctx):
-				yielded = true
-				set(&waited)
-			case <-rctx.Done():
-			}
-		})
-		defer func() {
-			cancel()
-			if yielding.Wait(); yielded {
-				resp.Header().Set("Connection", "close")
-			}
-		}()
-	}
 	if began != nil {
 		defer time.AfterFunc(defaultWait, func() { set(&lingered) }).Stop() // records at hand do not wait long for the store
 		defer time.AfterFunc(wait+overdue, func() {
@@ -122,9 +108,18 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 			set(&waited)
 		}).Stop()
 	}
-	if err := r.run(rctx); err != nil {
+	err = r.run(rctx)
+	if cause := owner.Interruption(ctx); cause != nil && r.why() == nil {
+		answerable := len(resp.Msg.Ends) == len(r.next) && !downloading() && !r.starved()
+		if !answerable || size == 0 && lacksPlace(cause) {
+			return nil, cause
+		}
+		err = nil
+	}
+	if err != nil {
 		if over := r.why(); over == nil && len(resp.Msg.Records) == 0 && r.starved() {
-			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for HTTP readers are in use (--memory-limit): retry soon, or use another node", h.g.memory.limit>>20)
+			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for HTTP readers (--memory-limit) are in use%s: retry soon, or use another node",
+				h.g.memory.Size()>>20, h.g.admission.blame(ctx, h.g.memory))
 		} else if over == nil && rctx.Err() != nil && ctx.Err() == nil {
 			if downloading() {
 				return nil, refuse(connect.CodeUnavailable, "topic %s: tiered storage has not delivered the records in time; retry, and see raftsman cluster health", msg.Topic)
@@ -137,6 +132,13 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 	resp.Msg.Next = r.all()
 	resp.Header().Set(HeaderAnswered, nodeList(by))
 	return resp, nil
+}
+
+// lacksPlace reports whether a long poll has given way because there was no waiting place for it. An empty
+// response would bring the next one at once.
+func lacksPlace(cause error) bool {
+	displaced, ok := errors.AsType[*fair.DisplacedError](cause)
+	return ok && displaced.Resource == fair.HTTPRequests
 }
 
 func sizeOf(records []*v1.Consumed) (n int) {

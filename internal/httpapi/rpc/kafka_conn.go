@@ -36,13 +36,21 @@ type inside struct {
 	nc     net.Conn
 	caller auth.Caller
 	buf    []byte
-	expiry *time.Timer // runs while the connection is idle; guarded by asker.mu
+	room   func(size int) bool // is asked before a response is read; may be nil
+	expiry *time.Timer         // runs while the connection is idle; guarded by asker.mu
 }
 
 // unsentError says that a request did not reach the server.
 type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
+
+// noRoomError says that a response was left unread, because there was no memory for it.
+type noRoomError struct{ size int }
+
+func (e noRoomError) Error() string {
+	return fmt.Sprintf("no memory for a response of %d bytes", e.size)
+}
 
 // open connects as the caller in ctx.
 func (a *asker) open(ctx context.Context) *inside {
@@ -130,10 +138,18 @@ func (a *asker) close() {
 
 func (c *inside) close() { c.nc.Close() }
 
+// dropLarge lets go of a response that has counted as readers' memory.
+func (c *inside) dropLarge() {
+	if cap(c.buf) > modestBytes {
+		c.buf = nil
+	}
+}
+
 // ask is for one goroutine at a time; after an error the connection is over. What
 // the answer has of bytes is valid until the next one.
 func (c *inside) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	stop := context.AfterFunc(ctx, c.close)
+	nc := c.nc
+	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
 	c.buf = encode(ctx, c.buf[:0], req)
 	if c.buf == nil {
@@ -147,6 +163,9 @@ func (c *inside) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 		return nil, c.failed(ctx, err)
 	}
 	size := int(binary.BigEndian.Uint32(head[:]))
+	if c.room != nil && !c.room(size) {
+		return nil, noRoomError{size}
+	}
 	if cap(c.buf) < size || cap(c.buf) > 4*size+(1<<20) {
 		c.buf = make([]byte, size) // its length is our own server's word
 	}

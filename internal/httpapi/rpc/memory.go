@@ -2,94 +2,90 @@ package rpc
 
 import (
 	"context"
-	"sync"
-	"sync/atomic"
-	"time"
 
-	"golang.org/x/sync/semaphore"
-
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
-// memory bounds the records that all readers hold while they decode, encode and send them. A
-// reader that finds it used up goes on in small pieces if its records allow that, and waits
-// otherwise. It never waits while it holds some. While it waits, it evicts the holders whose
-// clients have stalled.
-type memory struct {
-	limit int64
-	free  *semaphore.Weighted
-
-	holders sync.Map // the keys are the shares that hold some and have a request
-}
-
-// evictInterval is how often a waiting reader looks for stalled holders.
-const evictInterval = 500 * time.Millisecond
-
-func newMemory(limit int64) *memory { return &memory{limit: limit, free: semaphore.NewWeighted(limit)} }
-
-// share is what one reader holds. A claim above the limit takes all of it.
+// share is what one goroutine of a reading holds of the memory for records that are fetched, decoded, encoded and
+// sent. A claim above the pool's size takes that size. A reader that finds the pool used up goes on in small
+// pieces if its records allow that, and waits otherwise.
 type share struct {
-	of      *memory
-	request *admitted // may be nil
-	waiting atomic.Int32
-
-	mu   sync.Mutex
-	held int64
+	hold    fair.Hold
+	limit   int64
+	fetched int64 // the Kafka response that is being decoded, if it is above modestBytes
+	decoded int64
+	starved bool // its last wait ended without memory
 }
 
+func newShare(ctx context.Context, pool *fair.Pool) *share {
+	request := owner.Of(ctx)
+	return &share{hold: pool.Hold(request.Client(), request.Memory()), limit: pool.Size()}
+}
+
+// missing returns how much the hold lacks for bytes in all.
+func (s *share) missing(bytes int64) int64 { return min(bytes, s.limit) - s.hold.Held() }
+
+// shrink gives back what exceeds bytes.
+func (s *share) shrink(bytes int64) {
+	if s.hold.Held() > bytes {
+		s.hold.Resize(bytes)
+	}
+}
+
+// try takes memory for decoded records if that needs no wait.
 func (s *share) try(bytes int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := min(int64(bytes), s.of.limit)
-	ok := s.of.free.TryAcquire(n)
-	if ok {
-		s.holdLocked(n)
+	if !s.hold.Try(s.missing(s.fetched + s.decoded + int64(bytes))) {
+		return false
 	}
-	return ok
+	s.decoded += int64(bytes)
+	return true
 }
 
-// await gives back what is held, and waits for bytes. waiting stays raised if ctx ends first.
+// await gives back the memory of decoded records, and waits for bytes in its place.
 func (s *share) await(ctx context.Context, bytes int) error {
-	s.release()
-	n := min(int64(bytes), s.of.limit)
-	s.waiting.Add(1)
-	var evicting sync.WaitGroup
-	defer evicting.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	evicting.Go(func() { s.evictOthers(ctx) })
-	if err := s.of.free.Acquire(ctx, n); err != nil {
-		return err
+	s.decoded = 0
+	s.shrink(s.fetched)
+	err := s.hold.Wait(ctx, s.missing(s.fetched+int64(bytes)))
+	s.starved = err != nil
+	if err == nil {
+		s.decoded = int64(bytes)
 	}
-	s.waiting.Add(-1)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.holdLocked(n)
-	return nil
+	return err
 }
 
-// evictOthers interrupts the overdue writes of other requests that hold memory, until ctx ends.
-func (s *share) evictOthers(ctx context.Context) {
-	for pace.Sleep(ctx, evictInterval) == nil {
-		for holder := range s.of.holders.Range {
-			if request := holder.(*share).request; request != s.request {
-				request.evictStalled(time.Now())
-			}
-		}
-	}
-}
-
-func (s *share) holdLocked(bytes int64) {
-	if s.held == 0 && s.request != nil {
-		s.of.holders.Store(s, nil)
-	}
-	s.held += bytes
-}
-
+// release gives back the memory of decoded records, except what came with the Kafka response.
 func (s *share) release() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.of.free.Release(s.held)
-	s.held = 0
-	s.of.holders.Delete(s)
+	s.decoded = 0
+	s.shrink(int64(fetchCost(int(s.fetched))))
+}
+
+// fetchCost is the memory for a large response, and for decoding it unless it is compressed. Taking both at once
+// keeps readers from waiting with a response in hand.
+func fetchCost(size int) int { return (2 + copies) * size }
+
+// tryFetched takes the memory for a Kafka response if that needs no wait.
+func (s *share) tryFetched(size int) bool {
+	if size <= modestBytes {
+		return true
+	}
+	awaited := s.missing(s.decoded+int64(size)) <= 0 && s.hold.Held() > s.decoded
+	if !awaited && !s.hold.Try(s.missing(s.decoded+int64(fetchCost(size)))) {
+		return false
+	}
+	s.fetched = int64(size)
+	return true
+}
+
+// awaitFetched waits for the memory that tryFetched has not found, and keeps it for the next call of that.
+func (s *share) awaitFetched(ctx context.Context, size int) error {
+	err := s.await(ctx, fetchCost(size))
+	s.decoded = 0
+	return err
+}
+
+// dropFetched gives back the memory of the Kafka response.
+func (s *share) dropFetched() {
+	s.fetched = 0
+	s.shrink(s.decoded)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
 const (
@@ -25,6 +26,9 @@ const (
 	penalty    = 5 * time.Second // a node that was slow or failed is asked last for so long
 	firstReply = 3 * time.Second // a read that takes longer to begin goes elsewhere
 )
+
+// unreadBytes is how much of another node's response waits here for a slow client.
+const unreadBytes = 1 << 20
 
 // peers are the other nodes' gateways.
 type peers struct {
@@ -48,6 +52,7 @@ func newTransport(open dial.Func) *http.Transport {
 	t := dial.HTTP(open)
 	t.Protocols, t.HTTP2 = new(http.Protocols), &http.HTTP2Config{SendPingTimeout: peerPing, PingTimeout: peerPing}
 	t.Protocols.SetUnencryptedHTTP2(true)
+	t.HTTP2.MaxReceiveBufferPerStream = unreadBytes
 	t.IdleConnTimeout, t.DisableCompression = time.Minute, true
 	return t
 }
@@ -136,6 +141,7 @@ func forwarded[T any](ctx context.Context, msg *T, hops int) *connect.Request[T]
 	req := connect.NewRequest(msg)
 	req.Header().Set(HeaderHops, strconv.Itoa(hops+1))
 	access.PassCaller(ctx, req.Header())
+	owner.Pass(ctx, req.Header())
 	return req
 }
 

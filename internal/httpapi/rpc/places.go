@@ -1,138 +1,154 @@
 package rpc
 
 import (
-	"io"
+	"context"
+	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 )
 
-// While all places are taken, a request loses its place if its body takes longer than bodyGrace,
-// or one write of its response longer than writeGrace.
-const (
-	bodyGrace  = 500 * time.Millisecond
-	writeGrace = 5 * time.Second
-)
-
-// places bounds the requests that run at a time.
+// places bound the requests that are under way.
 type places struct {
-	limit int
-
-	mu    sync.Mutex
-	taken map[*admitted]struct{}
+	// A call begins in working, and moves to waiting after owner.Patience. It may wait for a leader, replicas, a
+	// quota, records or its client: a gateway cannot tell which. If waiting has no room for it, it stays, and gives way there.
+	working, waiting *fair.Pool
+	streams          *fair.Pool
+	// control is for health checks, which need no login, and on a gateway for the routes of operators and the console.
+	control *fair.Pool
 }
 
-func newPlaces(limit int) *places { return &places{limit: limit, taken: map[*admitted]struct{}{}} }
-
-// take returns a place for a request, or nil. If none is free, it evicts a stalled request.
-func (ps *places) take(w http.ResponseWriter, r *http.Request) *admitted {
-	now := time.Now()
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for other := range ps.taken {
-		if len(ps.taken) < ps.limit {
-			break
-		}
-		if other.evict(now) {
-			delete(ps.taken, other)
-		}
+func newPlaces(table *fair.Table, limit int64) places {
+	return places{
+		working: table.NewPool(fair.HTTPRequests, limit),
+		waiting: table.NewPool(fair.HTTPWaiting, limit),
+		streams: table.NewPool(fair.HTTPStreams, limit),
+		control: table.NewPool(fair.HTTPControl, limit),
 	}
-	if len(ps.taken) >= ps.limit {
+}
+
+// isStream reports whether a request's response may have no end.
+func isStream(r *http.Request) bool {
+	ends := func(suffix string) bool { return strings.HasSuffix(r.URL.Path, suffix) }
+	return ends(".RecordService/Consume") || ends("/Watch") || ends("/ServerReflectionInfo") || ends("/api/dashboard/events") || ends("/api/dashboard/search")
+}
+
+// poolFor returns where a request begins.
+func (ps places) poolFor(r *http.Request) *fair.Pool {
+	switch {
+	case isCheck(r):
+		return ps.control
+	case isStream(r):
+		return ps.streams
+	case ours(r.URL.Path), forRegistry(r):
+		return ps.working
+	}
+	return ps.control
+}
+
+// A seat is the place of one request.
+type seat struct {
+	mu           sync.Mutex
+	first, later fair.Hold
+	moving       *time.Timer // nil unless it began in working
+	left         bool
+}
+
+// take returns a place in a pool, or nil. It never waits: an unread body would hold up the other requests of an
+// HTTP/2 connection.
+func (ps places) take(pool *fair.Pool, request *owner.Request) *seat {
+	s := &seat{
+		first: pool.Hold(request.Client(), owner.Worker{Request: request}),
+		later: ps.waiting.Hold(request.Client(), request),
+	}
+	if !s.first.Seize(1) {
 		return nil
 	}
-	p := &admitted{ResponseWriter: w, ReadCloser: r.Body, rc: http.NewResponseController(w), stream: httpapi.IsStream(r), began: now}
-	ps.taken[p] = struct{}{}
-	return p
+	if pool == ps.working {
+		s.moving = time.AfterFunc(owner.Patience, func() { s.move(request) })
+	}
+	return s
 }
 
-// release must be called before the request's handler returns.
-func (ps *places) release(p *admitted) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	delete(ps.taken, p)
+func (s *seat) move(request *owner.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left || request.GivesWay() {
+		return
+	}
+	if s.later.Seize(1) {
+		s.first.Release()
+	}
 }
 
-// admitted is the body and the response writer of a request with a place. It notes when they wait for the client.
-type admitted struct {
+func (s *seat) leave() {
+	if s.moving != nil {
+		s.moving.Stop()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.left = true
+	s.first.Release()
+	s.later.Release()
+}
+
+// largestOwner is the part of a refusal that names who holds most of a pool.
+func largestOwner(pool *fair.Pool) string {
+	who, held := pool.Largest()
+	if held == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", most of all by %s", who)
+}
+
+// gaveWay returns the retriable error for a request that was interrupted, or nil. It is for one that has changed nothing.
+func gaveWay(ctx context.Context) *connect.Error {
+	cause := owner.Interruption(ctx)
+	if cause == nil {
+		return nil
+	}
+	err := refuse(connect.CodeResourceExhausted, "%w: retry soon, or use another node", cause)
+	err.Meta().Set("Retry-After", "1")
+	return err
+}
+
+// gaveWayInDoubt is gaveWay for a request that may have changed something.
+func gaveWayInDoubt(ctx context.Context) *connect.Error {
+	cause := owner.Interruption(ctx)
+	if cause == nil {
+		return nil
+	}
+	err := refuse(connect.CodeUnavailable, "the outcome is unknown: %w", cause)
+	err.Meta().Set("Retry-After", "1")
+	return err
+}
+
+// streamWriter gives each write of a stream its own deadline.
+type streamWriter struct {
 	http.ResponseWriter
-	io.ReadCloser
-	rc     *http.ResponseController
-	stream bool
-	began  time.Time
-
-	mu                sync.Mutex
-	readDue, writeDue time.Time // zero unless a read or a write is running
-	progressed        time.Time // when the client last took a part of a large write
-	evicted           bool
+	controller *http.ResponseController
 }
 
-// evictStalled is evict, but spares a client that still reads.
-func (p *admitted) evictStalled(now time.Time) {
-	p.mu.Lock()
-	stalled := now.Sub(p.progressed) > writeGrace
-	p.mu.Unlock()
-	if stalled {
-		p.evict(now)
-	}
-}
-
-// evict interrupts a read or write that is overdue, and reports whether there was one.
-func (p *admitted) evict(now time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	past := time.Unix(1, 0)
-	switch {
-	case !p.writeDue.IsZero() && now.After(p.writeDue):
-		// HTTP/1 reads the rest of the body before it writes.
-		p.evicted = p.rc.SetWriteDeadline(past) == nil && p.rc.SetReadDeadline(past) == nil
-	case !p.readDue.IsZero() && now.After(p.readDue):
-		p.evicted = p.rc.SetReadDeadline(past) == nil
-	}
-	return p.evicted
-}
-
-// set changes one of the request's times.
-func (p *admitted) set(due *time.Time, to time.Time) (evicted bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	*due = to
-	return p.evicted
-}
-
-func (p *admitted) Read(b []byte) (int, error) {
-	p.set(&p.readDue, p.began.Add(bodyGrace))
-	n, err := p.ReadCloser.Read(b)
-	if p.set(&p.readDue, time.Time{}) {
-		return 0, refuse(connect.CodeResourceExhausted, "the request arrived too slowly while this node was at its limit (--http-max-requests): retry")
-	}
-	return n, err
-}
-
-func (p *admitted) Write(b []byte) (int, error) {
-	p.beginWrite()
-	defer p.set(&p.writeDue, time.Time{})
-	return httpapi.WriteInSteps(p.ResponseWriter, b, func() { p.set(&p.progressed, time.Now()) })
+func (w streamWriter) Write(p []byte) (int, error) {
+	w.allow(time.Now().Add(streamStall))
+	return w.ResponseWriter.Write(p)
 }
 
 // Flush implements http.Flusher, which Connect wants.
-func (p *admitted) Flush() {
-	p.beginWrite()
-	_ = p.rc.Flush() // the next write fails too
-	if evicted := p.set(&p.writeDue, time.Time{}); p.stream && !evicted {
-		_ = p.rc.SetWriteDeadline(time.Time{}) // a stream may be silent
-	}
+func (w streamWriter) Flush() {
+	w.allow(time.Now().Add(streamStall))
+	_ = w.controller.Flush() // the next write fails too
+	w.allow(time.Time{})     // a stream may be silent
 }
 
-// beginWrite gives each write of a stream its own deadline.
-func (p *admitted) beginWrite() {
-	now := time.Now()
-	if evicted := p.set(&p.writeDue, now.Add(writeGrace)); p.stream && !evicted {
-		_ = p.rc.SetWriteDeadline(now.Add(streamStall))
-	}
+func (w streamWriter) allow(until time.Time) {
+	_ = w.controller.SetWriteDeadline(until) // where that fails, the server's own deadline ends the stream
 }
 
-func (p *admitted) Unwrap() http.ResponseWriter { return p.ResponseWriter }
+func (w streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

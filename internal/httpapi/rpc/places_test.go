@@ -5,15 +5,18 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // serveOne admits one request of each kind at a time.
 func serveOne(t *testing.T, http2 bool, readTimeout time.Duration, handler http.HandlerFunc) *httptest.Server {
-	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1}, func() string { return "" })
+	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1}, fair.NewTable(), func() string { return "" })
 	srv := httptest.NewUnstartedServer(g.wrap(handler))
 	srv.EnableHTTP2, srv.Config.ReadTimeout = http2, readTimeout
 	srv.StartTLS()
@@ -38,6 +41,19 @@ func stall(t *testing.T, srv *httptest.Server, path, body string) {
 	}()
 }
 
+// crowd sends more requests at once than a pool of one place and its reserve hold.
+func crowd(srv *httptest.Server, path string) {
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			if resp, err := srv.Client().Get(srv.URL + path); err == nil {
+				resp.Body.Close()
+			}
+		})
+	}
+	all.Wait()
+}
+
 func TestStalledRequestLosesItsPlace(t *testing.T) {
 	t.Parallel()
 	var checks []func()
@@ -47,6 +63,7 @@ func TestStalledRequestLosesItsPlace(t *testing.T) {
 				inside, ended := make(chan struct{}), make(chan struct{})
 				srv := serveOne(t, http2, 0, func(w http.ResponseWriter, r *http.Request) {
 					if r.Method == http.MethodGet {
+						time.Sleep(2 * owner.Patience) // so that it needs a waiting place too
 						return
 					}
 					close(inside)
@@ -58,11 +75,15 @@ func TestStalledRequestLosesItsPlace(t *testing.T) {
 				stall(t, srv, path, body)
 				checks = append(checks, func() {
 					<-inside
-					testwait.True(t, "a place for "+path+" beside the body "+body, func() bool {
-						resp, err := srv.Client().Get(srv.URL + path)
-						return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+					testwait.True(t, "the end of "+path+" with the body "+body, func() bool {
+						crowd(srv, path)
+						select {
+						case <-ended:
+							return true
+						default:
+							return false
+						}
 					})
-					<-ended
 				})
 			}
 		}
@@ -89,20 +110,5 @@ func TestReadTimeoutOfStreams(t *testing.T) {
 		if err := complete.Context().Err(); err != nil {
 			t.Errorf("HTTP/2 %t: the complete stream has ended: %v", http2, err)
 		}
-	}
-}
-
-func TestHealthChecksHaveTheirOwnPlaces(t *testing.T) {
-	inside := make(chan struct{})
-	srv := serveOne(t, false, 0, func(_ http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost {
-			close(inside)
-			<-t.Context().Done()
-		}
-	})
-	stall(t, srv, "/grpc.health.v1.Health/Check", "{}")
-	<-inside
-	if resp, err := srv.Client().Get(srv.URL + "/raftsman.v1.RecordService/Fetch"); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("%+v, %v", resp, err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -69,6 +70,13 @@ func (h records) Produce(ctx context.Context, req *connect.Request[v1.ProduceReq
 	if lost := slices.Clone(batches); req.Msg.Producer == nil {
 		lost = slices.DeleteFunc(lost, func(b *batch) bool { return b.doubtful || !outOfSequence(b.err) })
 		h.g.appendAll(ctx, &info, req, lost)
+	}
+	if gave := gaveWay(ctx); gave != nil {
+		for _, b := range batches {
+			if b.err != nil && !judged(b.err) {
+				b.fail(refuse(gave.Code(), "%s (%v)", gave.Message(), b.err))
+			}
+		}
 	}
 	return produced(req.Msg, batches)
 }
@@ -245,6 +253,7 @@ func (g *Gateway) append(ctx context.Context, hops int, info *kafka.TopicInfo, c
 		if judged(err) || b.doubtful && b.stamp == nil {
 			return
 		}
+		owner.Of(ctx).Waits()
 		retry := time.NewTimer(lookAgain)
 		select {
 		case <-changed:
@@ -374,6 +383,9 @@ func produced(msg *v1.ProduceRequest, batches []*batch) (*connect.Response[v1.Pr
 			code = cause.Code()
 		}
 		err = refuse(code, "topic %s, partition %d: it is not known whether the records were written: %s", msg.Topic, failed.index, cause.Message())
+	}
+	if err.Code() == connect.CodeResourceExhausted {
+		err.Meta().Set("Retry-After", "1")
 	}
 	if doubtful || some {
 		err.Meta().Set(HeaderWritten, "unknown")

@@ -24,11 +24,14 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -47,8 +50,12 @@ type ProxyOptions struct {
 	Dial dial.Func
 	// Anonymous says that the gateway serves callers without credentials.
 	Anonymous bool
-	Limits    Limits
-	Logger    *slog.Logger
+	// Unsecured says that the gateway has no certificate. Its refusals then name the largest owner.
+	Unsecured bool
+	// Clients makes the pools. Default: a table of its own.
+	Clients *fair.Table
+	Limits  Limits
+	Logger  *slog.Logger
 }
 
 // Proxy sends HTTP requests on to nodes that are ready, one after the other. If none is, it uses those that respond.
@@ -83,10 +90,14 @@ func NewProxy(opts ProxyOptions) (*Proxy, error) {
 		opts.Dial = dial.TCP(peerDial)
 	}
 	opts.Dial = dial.WarnOfDNS(opts.Dial, opts.Logger)
+	if opts.Clients == nil {
+		opts.Clients = fair.NewTable()
+	}
 	opts.Limits.setDefaults()
 	p := &Proxy{opts: opts, transport: newTransport(opts.Dial), nodes: make(map[string]*target)}
 	p.transport.ResponseHeaderTimeout = writeSlack + callTimeout
-	p.admission = newAdmission(opts.Limits, func() string { return "" })
+	p.admission = newAdmission(opts.Limits, opts.Clients, func() string { return "" })
+	p.admission.seesOwners = func(context.Context) bool { return opts.Unsecured }
 	p.proxy = &httputil.ReverseProxy{
 		Rewrite:       p.rewrite,
 		Transport:     p,
@@ -96,6 +107,8 @@ func NewProxy(opts ProxyOptions) (*Proxy, error) {
 			var known *connect.Error
 			if errors.As(err, &known) {
 				e = known
+			} else if owner.Interruption(r.Context()) != nil {
+				e = gaveWayOnTheWay(r)
 			}
 			p.admission.refuse(w, r, e)
 		},
@@ -125,6 +138,10 @@ func (p *Proxy) Handler() http.Handler {
 		f := &forward{again: readOnly(r) || forRegistry(r) && r.Method != http.MethodDelete}
 		if !strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // which goes back and forth
 			body, err := io.ReadAll(r.Body)
+			if gave, ok := errors.AsType[*connect.Error](err); ok {
+				p.admission.refuse(w, r, gave)
+				return
+			}
 			if err != nil {
 				p.admission.refuse(w, r, refuse(connect.CodeResourceExhausted, "the request can't be read, or has more than %d bytes (--http-max-request-bytes)", p.opts.Limits.MaxRequestBytes))
 				return
@@ -135,8 +152,19 @@ func (p *Proxy) Handler() http.Handler {
 		} else if r.ProtoMajor == 2 {
 			f.open = r.Body
 		}
+		if r.URL.Path == raftsmanv1connect.RecordServiceFetchProcedure {
+			owner.Of(r.Context()).Waits()
+		}
 		p.proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), forwardKey{}, f)))
 	}))
+}
+
+// gaveWayOnTheWay is the error for a request that was interrupted, and may have reached a node.
+func gaveWayOnTheWay(r *http.Request) *connect.Error {
+	if readOnly(r) {
+		return gaveWay(r.Context())
+	}
+	return withWritten(r, gaveWayInDoubt(r.Context()), "unknown")
 }
 
 // forward is a request on its way.
@@ -163,6 +191,7 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	r.SetXForwarded()
 	r.Out.URL.Scheme = "http"
 	access.PassOrigin(r.In, r.Out.Header, p.opts.Anonymous)
+	owner.Pass(r.In.Context(), r.Out.Header)
 	r.Out.Header.Set(HeaderHops, strconv.Itoa(hops(r.In.Header)+1))
 	if strings.HasPrefix(r.In.URL.Path, "/raftsman.v1.") { // the guard has looked; other paths refuse pages
 		for _, name := range []string{"Origin", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Fetch-Dest"} {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/maphash"
 	"net/http"
 	"slices"
 
@@ -11,9 +12,27 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const maxWhoami = 64 << 10
+
+// credentialSeed keeps the digest of a password from telling anything about it.
+var credentialSeed = maphash.MakeSeed()
+
+// unverifiedCaller tells the users of a gateway apart, which cannot log them in. Each password, token or
+// certificate is one owner.
+func unverifiedCaller(r *http.Request) (auth.Caller, error) {
+	from := access.NewOrigin(access.EntryHTTPGateway, r.RemoteAddr, tlsnet.PeerOfRequest(r.Context()), false)
+	principal := auth.Anonymous
+	if credentials := r.Header.Get("Authorization"); credentials != "" {
+		principal = fmt.Sprintf("credentials %016x", maphash.String(credentialSeed, credentials))
+	} else if from.KafkaSubject != "" {
+		principal = auth.UserPrefix + from.KafkaSubject
+	}
+	return from.Caller(principal, ""), nil
+}
 
 // Admit is httpapi.Options.Admit for the gateway's own routes. The gateway has no users or ACLs,
 // so it asks a node about the caller.
@@ -22,6 +41,7 @@ func (p *Proxy) Admit(r *http.Request, _ string, need access.Need) (auth.Caller,
 	defer cancel()
 	ask := adminclient.Request{Addr: p.choose(nil, false), Path: "/whoami", Header: make(http.Header)}
 	access.PassOrigin(r, ask.Header, p.opts.Anonymous)
+	owner.Pass(ctx, ask.Header)
 	resp, err := adminclient.New(p.transport).Do(ctx, ask, maxWhoami)
 	var who httpapi.Whoami
 	switch {

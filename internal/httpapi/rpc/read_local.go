@@ -24,6 +24,8 @@ func (r *reading) readHere(ctx context.Context, parts []int32) error {
 	c := r.g.asker.open(ctx)
 	defer c.close()
 	held := r.newShare(ctx)
+	defer held.dropFetched()
+	c.room = held.tryFetched
 	at, wait := r.positions(parts), time.Duration(0) // the first answer says where each begins
 	order := append([]int32(nil), parts...)
 	for {
@@ -32,6 +34,16 @@ func (r *reading) readHere(ctx context.Context, parts []int32) error {
 			req.IsolationLevel = readCommitted
 		}
 		resp, err := c.ask(ctx, req)
+		if large, ok := errors.AsType[noRoomError](err); ok {
+			// The Kafka server must not hold the response while this reader waits, so it is fetched again.
+			c.close()
+			if err := r.awaitFetched(ctx, held, large.size); err != nil {
+				return err
+			}
+			c.nc = r.g.asker.connect(c.caller)
+			wait = 0
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -50,12 +62,22 @@ func (r *reading) readHere(ctx context.Context, parts []int32) error {
 				}
 			}
 		}
+		c.dropLarge()
+		held.dropFetched()
 		if r.why() != nil {
 			return nil
 		}
 		wait = readWait
 		order = append(order[1:], order[0]) // they are served in this order
 	}
+}
+
+// awaitFetched waits for the memory that a Kafka response of a size needs.
+func (r *reading) awaitFetched(ctx context.Context, held *share, size int) error {
+	if r.endEarly() {
+		return errOver
+	}
+	return held.awaitFetched(ctx, size)
 }
 
 func fetchRequest(topic string, parts []int32, at map[int32]int64, wait time.Duration) *kmsg.FetchRequest {

@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"internal/losses"},
 	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers", "internal/replica/partition/remote", "internal/storage/objstore"},
-	{"internal/storage/lineage", "internal/auth/access", "internal/registry/catalog"},
+	{"internal/storage/lineage", "internal/httpapi/owner", "internal/auth/access", "internal/registry/catalog"},
 	{"internal/pki/tlsnet", "internal/auth/oauth", "internal/profile", "internal/schema"},
 	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/testkit/simtest", "internal/testkit/testdisk", "internal/testkit/harness", "internal/testkit/testazurite", "internal/storage/identity", "internal/storage/diskspace", "internal/storage/iosched", "internal/resources", "internal/httpapi/adminclient"},
