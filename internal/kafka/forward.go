@@ -45,8 +45,8 @@ type ForwardClient struct {
 	HangUp func(error)
 	// Caller is who has logged in. It is not nil once a request has been started.
 	Caller func() *auth.Caller
-	// Identity is that of the last request.
-	Identity func() fair.Identity
+	// Client is that of the last request.
+	Client func() *fair.Client
 	// Software is what the client has said in ApiVersions, or empty.
 	Software func() (name, version string)
 }
@@ -54,7 +54,7 @@ type ForwardClient struct {
 func (c *conn) forwardClient() ForwardClient {
 	return ForwardClient{
 		Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp, Caller: c.login.caller.Load,
-		Identity: func() fair.Identity { return c.client().Identity },
+		Client: c.client,
 		Software: func() (name, version string) {
 			if s := c.software.Load(); s != nil {
 				return s.name, s.version
@@ -63,6 +63,9 @@ func (c *conn) forwardClient() ForwardClient {
 		},
 	}
 }
+
+// Responses returns the pool of response memory, in which a Forwarder counts what it has not passed on yet.
+func (s *Server) Responses() *fair.Pool { return s.responses }
 
 // ForwardSession takes the requests of one connection.
 type ForwardSession interface {

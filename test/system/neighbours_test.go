@@ -29,12 +29,18 @@ const (
 	manyAddresses = 200
 	// tenantSlack is how much longer an operation may take beside the neighbour than in the control.
 	tenantSlack = 2 * time.Second
-	// The tenant's rounds span several graces of a pool, and two returns of the workers that it has cut off.
-	tenantRounds = 5
-	tenantPause  = 250 * time.Millisecond
+	tenantPause = 250 * time.Millisecond // between its rounds
 	// neighbourPause is how long a worker of the neighbour waits before it begins again.
 	neighbourPause = 500 * time.Millisecond
 )
+
+// tenantRounds span several graces of a pool, and several returns of the workers that it has cut off.
+func tenantRounds() int {
+	if testing.Short() {
+		return 6
+	}
+	return 12
+}
 
 // A neighbourScenario is one way to fill a resource.
 type neighbourScenario struct {
@@ -148,7 +154,7 @@ func (sc *neighbourScenario) run(t *testing.T, stage *neighbourStage, v neighbou
 		t.Errorf("%s is not full: %v", n.resource, err)
 	}
 
-	for round := range tenantRounds {
+	for round := range tenantRounds() {
 		if round > 0 {
 			linger(t.Context(), tenantPause)
 		}

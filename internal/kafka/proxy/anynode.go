@@ -113,14 +113,10 @@ func (s *session) forward(ctx context.Context, call *kafka.Call, req kmsg.Reques
 
 // later does f in the background, unless the session is closed.
 func (s *session) later(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.go_(func() {
-			_ = pace.Sleep(s.ctx, retryPause) // the loop looks at ctx
-			f()
-		})
-	}
+	s.background(func() {
+		_ = pace.Sleep(s.ctx, retryPause) // the loop looks at ctx
+		f()
+	})
 }
 
 // limitOf is how long a node's answer may take.

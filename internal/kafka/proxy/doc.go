@@ -4,8 +4,8 @@
 // # Who is there
 //
 // The gateway asks each node that it knows every 300 ms for the nodes that this one
-// knows (member.go). A node is there while it answers: one whose connection breaks,
-// or that says nothing for 2 s, is lost until it answers again, and the connections
+// knows (member.go). A node is there while it answers: one that takes no new connection,
+// or says nothing for 2 s, is lost until it answers again, and the connections
 // of clients to it are cut, so that what they have under way there goes elsewhere.
 // Who leads what is asked when somebody wants it, and again when it turns out to be
 // wrong (leaders.go). No etcd is needed for any of it. Nodes of another cluster than the
@@ -30,6 +30,13 @@
 //	the rest                         anynode.go   to the home node
 //
 // Record batches pass as they came, both ways, without being copied.
+//
+// # Neighbours
+//
+// Each link of a session begins with the client's id, software and address (identity.go), so nodes share their
+// resources by the same owners as the gateway does (ADR 85). Answers take their memory from the server's pool
+// (answers.go), and batches that wait give way with an error that clients retry (giveway.go). Nodes enforce
+// quotas: a delay in an answer moves the deadlines of its link, and reaches the client.
 //
 // # Security
 //

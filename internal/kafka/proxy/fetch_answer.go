@@ -55,6 +55,7 @@ func (op *fetchOp) take(st *standing) {
 		op.taken = append(op.taken, st)
 	}
 	early := time.Until(op.until) > earlyBy && !op.prompt && st.size == 0
+	early = early && (failed != nil || st.resp.ThrottleMillis == 0) // a client should hear of a delay at once
 	for _, p := range op.parts {
 		if p.asked != st {
 			continue
@@ -64,7 +65,7 @@ func (op *fetchOp) take(st *standing) {
 		switch {
 		case failed != nil || r == nil:
 			op.s.standings.unprefer(p.part)
-			op.s.suspect(p.part, st.node)
+			op.s.suspect(p.part, st.node, failed)
 			p.err = errNoNode
 			op.s.g.metrics.retried.WithLabelValues("Fetch").Inc()
 		case r.PreferredReadReplica >= 0 && r.ErrorCode == 0 && len(r.RecordBatches) == 0 && !p.sentOn:
@@ -129,14 +130,15 @@ func (op *fetchOp) ready() bool {
 
 // answer sends what has come. What has come and is not in it waits for a while.
 func (op *fetchOp) answer() {
-	for _, p := range op.parts {
-		if p.asked != nil {
-			p.asked.keep()
-		}
-	}
 	resp := kmsg.NewPtrFetchResponse()
 	for _, st := range op.taken {
-		resp.ThrottleMillis = max(resp.ThrottleMillis, st.resp.ThrottleMillis)
+		waited := time.Since(st.landedAt).Milliseconds()
+		resp.ThrottleMillis = max(resp.ThrottleMillis, int32(max(int64(st.resp.ThrottleMillis)-waited, 0)))
+	}
+	for _, p := range op.parts {
+		if p.asked != nil {
+			p.asked.keep(time.Duration(resp.ThrottleMillis) * time.Millisecond)
+		}
 	}
 	next := 0
 	for i := range op.req.Topics {
@@ -157,6 +159,9 @@ func (op *fetchOp) answer() {
 			st.release()
 		}
 	})
+	for _, st := range taken {
+		st.flight.handOver()
+	}
 }
 
 // nameLeader puts the gateway in place of the leader that a node has named to a fenced client

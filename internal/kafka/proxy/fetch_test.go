@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -240,14 +241,13 @@ func TestStalledConsumers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a := p.g.answers
+	memory := p.g.answers.memory
+	rest := memory.Hold(p.g.opts.Clients.Join(fair.Identity{ClientID: "other"}, nil).Client, nil)
 	for _, left := range []string{"some", "no"} {
 		if got := p.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]; len(got.RecordBatches) == 0 {
-			t.Errorf("nothing came with %s memory left, others have %d bytes", left, a.inUse())
+			t.Errorf("nothing came with %s memory left, others have %d bytes", left, memory.Stats().Used)
 		}
-		if err := a.acquire(t.Context(), a.limit-a.inUse()); err != nil {
-			t.Fatal(err)
-		}
+		rest.Force(memory.Free())
 	}
 }
 
@@ -289,7 +289,7 @@ func TestAnswerIsNotKept(t *testing.T) {
 		resp := fetched(0, 0, make([]byte, 100))
 		resp.Version = 12
 		st := &standing{bell: make(chan struct{}, 1)}
-		st.land(12, resp.AppendTo(nil), func() { released++ }, nil)
+		st.land(12, resp.AppendTo(nil), func() { released++ }, nil, func(int32) {})
 		if st.err != nil || !st.adopt(make(chan struct{}, 1)) {
 			t.Fatal(st.err)
 		}
@@ -297,7 +297,7 @@ func TestAnswerIsNotKept(t *testing.T) {
 		if state, _ := st.look(); state != landed {
 			t.Fatal("it was let go while a fetch had it")
 		}
-		st.keep()
+		st.keep(0)
 		time.Sleep(2 * keepAnswer)
 		synctest.Wait()
 		if state, _ := st.look(); state == landed || released == 0 {

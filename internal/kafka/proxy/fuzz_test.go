@@ -34,7 +34,7 @@ func FuzzFetchAnswer(f *testing.F) {
 		if gone {
 			st.abandon()
 		}
-		st.land(version, body, func() { released++ }, nil)
+		st.land(version, body, func() { released++ }, nil, func(int32) {})
 		if !gone && st.claim() && st.err == nil {
 			size := 0
 			for _, p := range fetchResults(st.resp) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,17 +23,46 @@ import (
 
 const maxLoginAnswer = 256 << 10
 
+// A greeting says whose a new connection to a node is, so that the node shares its resources by the same owners.
+type greeting struct {
+	clientID          string
+	software, version string
+	host              netip.Addr // the client's; invalid for the gateway itself
+}
+
+func ownGreeting() greeting {
+	return greeting{clientID: gatewayClient, software: gatewayClient, version: "1"}
+}
+
+func (l *link) greeting() greeting {
+	hello := ownGreeting()
+	if l.client == nil {
+		return hello
+	}
+	id := l.client.Client().Identity
+	hello.clientID = id.ClientID
+	hello.host = id.Host
+	if software, version := l.client.Software(); software != "" {
+		hello.software = software
+		hello.version = version
+	}
+	return hello
+}
+
 // reach connects to a node, and fails if another one answers. An address can lead elsewhere while
 // older connections to it still work, so each connection asks. A seed, whose id is -1, may be any node.
-func (g *Gateway) reach(ctx context.Context, node int32, addr string) (net.Conn, error) {
+func (g *Gateway) reach(ctx context.Context, node int32, addr string, hello greeting) (net.Conn, error) {
 	nc, err := g.opts.Dial(ctx, addr)
 	if err != nil || node < 0 {
 		return nc, err
 	}
 	req := &kmsg.ApiVersionsRequest{
-		Version: 5, ClientSoftwareName: gatewayClient, ClientSoftwareVersion: "1", ClusterID: new(g.view.clusterID()), NodeID: node,
+		Version: 5, ClientSoftwareName: hello.software, ClientSoftwareVersion: hello.version, ClusterID: new(g.view.clusterID()), NodeID: node,
 	}
-	body, err := exchangeOn(ctx, nc, req)
+	if hello.host.IsValid() {
+		req.UnknownTags.Set(kafka.TagClientHost, []byte(hello.host.String()))
+	}
+	body, err := exchangeOn(ctx, nc, req, hello.clientID)
 	// Only the code is read, which leads every version: a node that lacks this one answers in version 0.
 	if err == nil && leadingCode(math.MaxInt16)(req, body) == kerr.RebootstrapRequired.Code {
 		err = fmt.Errorf("%w, %s", errElsewhere, addr)
@@ -44,10 +74,11 @@ func (g *Gateway) reach(ctx context.Context, node int32, addr string) (net.Conn,
 	return nc, nil
 }
 
-// connect dials the link's node, and tells it who the client is. Without TLS a node takes nobody's
-// word, and the link is anonymous.
+// connect dials the link's node, and tells it who the client is. Without TLS a node grants no rights
+// on the gateway's word, and the link is anonymous.
 func (l *link) connect(ctx context.Context) (net.Conn, error) {
-	nc, err := l.g.reach(ctx, l.node, l.addr)
+	hello := l.greeting()
+	nc, err := l.g.reach(ctx, l.node, l.addr, hello)
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +88,8 @@ func (l *link) connect(ctx context.Context) (net.Conn, error) {
 	// The gateway's own listener ends a login that has expired. A link outlives its renewals.
 	caller := *l.client.Caller()
 	caller.Expires = time.Time{}
-	if err = beginSASL(ctx, nc, access.Assert); err == nil {
-		_, err = sendSASL(ctx, nc, caller.Swapped())
+	if err = beginSASL(ctx, nc, access.Assert, hello.clientID); err == nil {
+		_, err = sendSASL(ctx, nc, caller.Swapped(), hello.clientID)
 	}
 	if err == nil {
 		return nc, nil
@@ -98,7 +129,7 @@ func (r relay) Begin(ctx context.Context, from access.Origin, mechanism string) 
 func (r relay) begin(ctx context.Context, from access.Origin, mechanism string) (login relayed, v access.Verdict, err error) {
 	node, err := r.g.view.awaitHome(ctx)
 	if addr, _ := r.g.view.address(node); err == nil {
-		login.nc, err = r.g.reach(ctx, node, addr)
+		login.nc, err = r.g.reach(ctx, node, addr, ownGreeting())
 	}
 	if err != nil {
 		return login, v, fmt.Errorf("%w: %w", access.ErrUnavailable, err)
@@ -106,7 +137,7 @@ func (r relay) begin(ctx context.Context, from access.Origin, mechanism string) 
 	if peer, _ := tlsnet.PeerOf(login.nc); !peer.Encrypted && mechanism == "" && from.Anonymous {
 		return login, access.Verdict{Caller: new(from.Caller(auth.Anonymous, ""))}, nil // the node is not secured yet
 	}
-	if err = beginSASL(ctx, login.nc, access.Relay); err != nil {
+	if err = beginSASL(ctx, login.nc, access.Relay, gatewayClient); err != nil {
 		err = fmt.Errorf("%w: %w", access.ErrUnavailable, err)
 	} else {
 		v, err = login.ask(ctx, access.Relayed{From: &from, Mechanism: mechanism})
@@ -130,7 +161,7 @@ func (r relayed) Step(ctx context.Context, message []byte) ([]byte, *auth.Caller
 func (r relayed) Close() { r.nc.Close() }
 
 func (r relayed) ask(ctx context.Context, step access.Relayed) (v access.Verdict, err error) {
-	reply, err := sendSASL(ctx, r.nc, step)
+	reply, err := sendSASL(ctx, r.nc, step, gatewayClient)
 	if err == nil {
 		err = json.Unmarshal(reply, &v)
 	}
@@ -140,20 +171,20 @@ func (r relayed) ask(ctx context.Context, step access.Relayed) (v access.Verdict
 	return v, v.Err()
 }
 
-func beginSASL(ctx context.Context, nc net.Conn, mechanism string) error {
-	resp, err := roundTrip(ctx, nc, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism})
+func beginSASL(ctx context.Context, nc net.Conn, mechanism, clientID string) error {
+	resp, err := roundTrip(ctx, nc, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism}, clientID)
 	if err != nil {
 		return err
 	}
 	return kerr.ErrorForCode(resp.(*kmsg.SASLHandshakeResponse).ErrorCode)
 }
 
-func sendSASL(ctx context.Context, nc net.Conn, message any) ([]byte, error) {
+func sendSASL(ctx context.Context, nc net.Conn, message any, clientID string) ([]byte, error) {
 	text, err := json.Marshal(message)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := roundTrip(ctx, nc, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: text})
+	resp, err := roundTrip(ctx, nc, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: text}, clientID)
 	if err != nil {
 		return nil, err
 	}
@@ -162,8 +193,8 @@ func sendSASL(ctx context.Context, nc net.Conn, message any) ([]byte, error) {
 }
 
 // roundTrip asks on a connection that has nothing else under way, and closes it if ctx ends first.
-func roundTrip(ctx context.Context, nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
-	body, err := exchangeOn(ctx, nc, req)
+func roundTrip(ctx context.Context, nc net.Conn, req kmsg.Request, clientID string) (kmsg.Response, error) {
+	body, err := exchangeOn(ctx, nc, req, clientID)
 	if err != nil {
 		return nil, err
 	}
@@ -171,9 +202,9 @@ func roundTrip(ctx context.Context, nc net.Conn, req kmsg.Request) (kmsg.Respons
 }
 
 // exchangeOn is roundTrip without decoding the response's body.
-func exchangeOn(ctx context.Context, nc net.Conn, req kmsg.Request) ([]byte, error) {
+func exchangeOn(ctx context.Context, nc net.Conn, req kmsg.Request, clientID string) ([]byte, error) {
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	if _, err := nc.Write(newFlight(req, gatewayClient).frame[0]); err != nil {
+	if _, err := nc.Write(newFlight(req, clientID).frame[0]); err != nil {
 		return nil, err
 	}
 	var head [4]byte

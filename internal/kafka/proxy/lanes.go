@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +24,9 @@ type lane struct {
 
 // lanes are all of a session.
 type lanes struct {
-	s      *session
+	s        *session
+	yielding atomic.Bool // giveWay has been called, and has not acted yet
+
 	mu     sync.Mutex
 	closed bool
 	order  uint64
@@ -50,6 +53,7 @@ func (ls *lanes) settleLocked(b *batch, code int16) {
 	if len(l.queue) == 0 && !l.tending && ls.byPart[l.part] == l {
 		delete(ls.byPart, l.part)
 	}
+	b.state = settled
 	b.result.ErrorCode = code
 	op := b.op
 	if op.left--; op.left > 0 {
@@ -124,7 +128,7 @@ func (ls *lanes) sendableLocked(l *lane) []*batch {
 	}
 	var on *link
 	if err == nil {
-		on, err = ls.linkLocked(l, ready[0], node)
+		on, err = ls.linkLocked(ready[0], node)
 	}
 	switch {
 	case err == nil && flying != nil && on != flying:
@@ -145,24 +149,23 @@ func (ls *lanes) sendableLocked(l *lane) []*batch {
 var errHungUp = errors.New("the node has ended the connection")
 
 // linkLocked is the connection for a batch. A node ends that of a client whose
-// acks=0 it could not satisfy: somebody else leads, perhaps.
-func (ls *lanes) linkLocked(l *lane, b *batch, node int32) (*link, error) {
+// acks=0 it could not satisfy: somebody else leads, perhaps, which tend finds out.
+func (ls *lanes) linkLocked(b *batch, node int32) (*link, error) {
 	if b.op.req.Acks == 0 && ls.s.hungUp(node, classProduce) {
-		ls.s.g.view.suspect(l.part, node)
 		return nil, errHungUp
 	}
 	return ls.s.link(node, classProduce)
 }
 
-// hungUp says whether a node has ended a connection, and forgets that.
+// hungUp says whether a node has ended a connection, once for each.
 func (s *session) hungUp(node int32, c class) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.links[linkKey{node, c}]
-	if l == nil || !l.broken() {
+	if l == nil || !l.broken() || l.noticed {
 		return false
 	}
-	delete(s.links, linkKey{node, c})
+	l.noticed = true
 	return true
 }
 

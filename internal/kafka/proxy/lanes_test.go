@@ -50,6 +50,8 @@ type script struct {
 	hangsUp     bool
 	// most is the highest version of Produce that a node takes.
 	most func(node int32) int16
+	// seen is called with each request, without s.mu, unless it is nil; false hangs up.
+	seen func(clientID string, req kmsg.Request) bool
 	// dial and limits are the gateway's.
 	dial   func(ctx context.Context, addr string) (net.Conn, error)
 	limits kafka.Limits
@@ -111,6 +113,9 @@ func (s *script) serve(node int32, nc net.Conn) {
 		}
 		if err := req.ReadFrom(body); err != nil {
 			s.t.Error(err)
+			return
+		}
+		if s.seen != nil && !s.seen(string(frame[10:][:binary.BigEndian.Uint16(frame[8:])]), req) {
 			return
 		}
 		resp, ok := s.answer(node, req)

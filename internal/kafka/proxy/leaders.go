@@ -214,7 +214,17 @@ func (v *view) learnLocked(t *kmsg.MetadataResponseTopic, now time.Time) {
 // refresh asks a node about topics, unless somebody is doing that already, and
 // waits for the answer or ctx.
 func (v *view) refresh(ctx context.Context, keys []topicKey) {
-	var wait []chan struct{}
+	for _, ch := range v.refreshSoon(keys...) {
+		select {
+		case <-ch:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// refreshSoon is refresh without the wait. The channels are closed when the answers have come.
+func (v *view) refreshSoon(keys ...topicKey) (wait []chan struct{}) {
 	var ask []topicKey
 	done := make(chan struct{})
 	v.mu.Lock()
@@ -238,13 +248,7 @@ func (v *view) refresh(ctx context.Context, keys []topicKey) {
 			v.asking(ask, done)
 		}
 	}
-	for _, ch := range wait {
-		select {
-		case <-ch:
-		case <-ctx.Done():
-			return
-		}
-	}
+	return wait
 }
 
 func (v *view) asking(keys []topicKey, done chan struct{}) {

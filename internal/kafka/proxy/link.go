@@ -8,25 +8,36 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const (
 	linkBuffer  = 64 << 10
-	answerStep  = 1 << 20   // allocated for an answer before its bytes have arrived
 	maxAnswer   = 256 << 20 // no answer of a node is larger
-	freeAnswer  = 32 << 10  // answers up to it are not counted
-	fetchShare  = 64        // a fetch asks for this part of the free memory, as a divisor
 	dialTimeout = 2 * time.Second
-	writeStall  = 10 * time.Second // for one write to a node
+	// writeLimit is longer than any delay for a quota, of which a producer with acks=0 is not told. A node that
+	// is gone shows sooner, in an answer that is late or in the gateway's heartbeats.
+	writeLimit = 6 * time.Minute
+	// redialPause follows a link that its node has closed without an answer.
+	redialPause = 100 * time.Millisecond
 )
 
 var errLinkClosed = errors.New("connection to the node is closed")
+
+// closedByNode reports whether a link has ended because its node closed it, as it also does to make room or for
+// `raftsman client disconnect`.
+func closedByNode(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
 
 // flight is a request on a link and the answer to it.
 type flight struct {
@@ -34,6 +45,7 @@ type flight struct {
 	flexible bool     // the answer's header has tags
 	silent   bool     // there is no answer (acks=0)
 	deadline time.Time
+	holder   fair.Holder // that may keep the answer for long; nil if done passes it on
 
 	// done is called once, by the link, and must not block. body aliases a buffer
 	// that belongs to the caller until release. sent says that the request may
@@ -42,6 +54,7 @@ type flight struct {
 
 	correlation int32
 	sent        bool
+	hold        *fair.Hold // of an answer that is counted
 }
 
 // link is a connection to a node that belongs to one session: requests leave in
@@ -52,11 +65,15 @@ type link struct {
 	addr   string
 	client *kafka.ForwardClient // whom it speaks for; nil: the gateway itself
 
+	noticed bool // session.hungUp has reported its end; under session.mu
+
 	mu      sync.Mutex
 	err     error     // it is over
 	queued  []*flight // not written yet
 	flying  []*flight // written, not answered
 	next    int32
+	heard   bool      // the node has answered a flight
+	resumes time.Time // until when the node has said that it reads no further request
 	nc      net.Conn
 	wake    chan struct{}
 	cancel  context.CancelFunc
@@ -64,13 +81,13 @@ type link struct {
 }
 
 // dial makes a link at once; it connects in the background.
-func (g *Gateway) dial(node int32, addr string) *link { return g.dialFor(nil, node, addr) }
+func (g *Gateway) dial(node int32, addr string) *link { return g.dialFor(nil, node, addr, 0) }
 
-// dialFor is dial for a link that has a client's rights, and not the gateway's.
-func (g *Gateway) dialFor(client *kafka.ForwardClient, node int32, addr string) *link {
+// dialFor is dial for a link that has a client's rights, and not the gateway's. It connects after a pause.
+func (g *Gateway) dialFor(client *kafka.ForwardClient, node int32, addr string, pause time.Duration) *link {
 	ctx, cancel := context.WithCancel(g.ctx)
 	l := &link{g: g, node: node, addr: addr, client: client, wake: make(chan struct{}, 1), cancel: cancel, stopped: make(chan struct{})}
-	g.wg.Go(func() { l.run(ctx) })
+	g.wg.Go(func() { l.run(ctx, pause) })
 	return l
 }
 
@@ -87,6 +104,7 @@ func (l *link) send(f *flight) error {
 	}
 	l.next++
 	f.correlation = l.next
+	f.extend(time.Until(l.resumes))
 	l.queued = append(l.queued, f)
 	l.mu.Unlock()
 	select {
@@ -94,6 +112,35 @@ func (l *link) send(f *flight) error {
 	default:
 	}
 	return nil
+}
+
+// extend moves the flight's deadline, if it has one.
+func (f *flight) extend(by time.Duration) {
+	if by > 0 && !f.deadline.IsZero() {
+		f.deadline = f.deadline.Add(by)
+	}
+}
+
+// throttle takes in the delay that the node's last answer has told: what follows on the link may take that much longer.
+func (l *link) throttle(millis int32) {
+	if millis <= 0 {
+		return
+	}
+	delay := time.Duration(millis) * time.Millisecond
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.resumes = time.Now().Add(delay)
+	for _, f := range slices.Concat(l.flying, l.queued) {
+		f.extend(delay)
+	}
+	l.armLocked()
+}
+
+// turnedAway reports whether the node has closed the link without an answer.
+func (l *link) turnedAway() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.heard && closedByNode(l.err)
 }
 
 // broken says that nothing more can be sent.
@@ -131,8 +178,11 @@ func (l *link) close() {
 }
 
 // run connects, and then writes and reads until the link is over.
-func (l *link) run(ctx context.Context) {
+func (l *link) run(ctx context.Context, pause time.Duration) {
 	defer close(l.stopped)
+	if pause > 0 {
+		_ = pace.Sleep(ctx, pause) // connect fails if ctx has ended
+	}
 	dctx, cancel := dial.WithTimeout(ctx, dialTimeout)
 	nc, err := l.connect(dctx)
 	cancel()
@@ -182,12 +232,7 @@ func (l *link) write(ctx context.Context, nc net.Conn) error {
 				return errLinkClosed
 			}
 		}
-		size := 0
-		for _, b := range bufs {
-			size += len(b)
-		}
-		stall := writeStall + time.Duration(size>>20)*time.Second
-		err := nc.SetWriteDeadline(time.Now().Add(stall)) // fails if the reader has ended the link meanwhile
+		err := nc.SetWriteDeadline(time.Now().Add(writeLimit)) // fails if the reader has ended the link meanwhile
 		if err == nil {
 			pending := bufs // writing consumes it
 			_, err = tlsnet.WriteBuffers(nc, &pending)
@@ -247,11 +292,16 @@ func (l *link) read(ctx context.Context, nc net.Conn) error {
 			l.mu.Unlock()
 			return fmt.Errorf("answer from node %d that nobody asked for", l.node)
 		}
+		f := l.flying[0]
+		l.heard = true
 		l.mu.Unlock()
 		if _, err := br.Discard(4); err != nil {
 			return err
 		}
-		frame, release, err := l.g.answers.read(ctx, rest{l, br}, size)
+		if err := l.admit(ctx, f, size); err != nil {
+			return err
+		}
+		frame, release, err := l.g.answers.read(rest{l, br}, f, size)
 		if err != nil {
 			return fmt.Errorf("read from node %d: %w", l.node, err)
 		}
@@ -261,7 +311,6 @@ func (l *link) read(ctx context.Context, nc net.Conn) error {
 			release()
 			return errLinkClosed
 		}
-		f := l.flying[0]
 		l.flying = l.flying[:copy(l.flying, l.flying[1:])]
 		l.armLocked()
 		l.mu.Unlock()
@@ -273,104 +322,4 @@ func (l *link) read(ctx context.Context, nc net.Conn) error {
 		}
 		f.done(body, release, true, nil)
 	}
-}
-
-// answers is the memory of nodes' answers that clients have not taken yet. A link
-// does not read on before there is room for what comes; its node holds the rest.
-type answers struct {
-	limit int64
-	pool  sync.Pool // *[]byte
-
-	mu    sync.Mutex
-	used  int64
-	freed chan struct{} // closed when some was given back and somebody waits
-}
-
-// read takes an answer of size bytes off a connection. release gives its memory
-// back, and may be called more than once.
-func (a *answers) read(ctx context.Context, r io.Reader, size int) ([]byte, func(), error) {
-	counted := int64(0)
-	if size > freeAnswer {
-		counted = min(int64(size), a.limit)
-		if err := a.acquire(ctx, counted); err != nil {
-			return nil, nil, err
-		}
-	}
-	p, _ := a.pool.Get().(*[]byte)
-	if p == nil {
-		p = new([]byte)
-	}
-	var once sync.Once
-	release := func() {
-		once.Do(func() {
-			if cap(*p) <= 4*answerStep {
-				a.pool.Put(p)
-			}
-			a.release(counted)
-		})
-	}
-	buf := (*p)[:0]
-	for len(buf) < size {
-		if len(buf) == cap(buf) {
-			grown := make([]byte, len(buf), min(size, max(2*len(buf), answerStep)))
-			copy(grown, buf)
-			buf = grown
-		}
-		n, err := io.ReadFull(r, buf[len(buf):min(size, cap(buf))])
-		buf = buf[:len(buf)+n]
-		if err != nil {
-			release()
-			return nil, nil, err
-		}
-	}
-	*p = buf
-	return buf, release, nil
-}
-
-func (a *answers) acquire(ctx context.Context, n int64) error {
-	for {
-		a.mu.Lock()
-		if a.used == 0 || a.used+n <= a.limit {
-			a.used += n
-			a.mu.Unlock()
-			return nil
-		}
-		if a.freed == nil {
-			a.freed = make(chan struct{})
-		}
-		freed := a.freed
-		a.mu.Unlock()
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-func (a *answers) release(n int64) {
-	if n == 0 {
-		return
-	}
-	a.mu.Lock()
-	a.used -= n
-	if a.freed != nil {
-		close(a.freed)
-		a.freed = nil
-	}
-	a.mu.Unlock()
-}
-
-// share is how many bytes a fetch may ask for. Its client may not read them for a
-// minute: a few such clients leave most of the memory, and when many have used it up
-// the others get what is not counted.
-func (a *answers) share() int32 {
-	free := a.limit - a.inUse()
-	return int32(min(max(free/fetchShare, freeAnswer/2), fetchMaxBytes))
-}
-
-func (a *answers) inUse() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.used
 }

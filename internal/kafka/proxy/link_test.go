@@ -10,16 +10,22 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 // piped is a link to a node that the test plays.
 func piped(t *testing.T, wrap func(net.Conn) net.Conn) (*link, net.Conn) {
 	t.Helper()
 	near, far := net.Pipe()
-	g := &Gateway{answers: &answers{limit: 1 << 20}}
+	clients := fair.NewTable()
+	g := &Gateway{answers: &answers{memory: clients.NewPool(fair.GatewayResponses, 1<<20)}}
+	member := clients.Join(fair.Identity{ClientID: "test"}, nil)
+	client := &kafka.ForwardClient{Client: func() *fair.Client { return member.Client }, Software: func() (_, _ string) { return "", "" }}
 	g.ctx, g.cancel = context.WithCancel(t.Context())
 	g.opts.Dial = func(context.Context, string) (net.Conn, error) { return wrap(near), nil }
-	l := g.dial(-1, "seed") // which is not asked who it is
+	l := g.dialFor(client, -1, "seed", 0) // which is not asked who it is
 	t.Cleanup(func() {
 		l.close()
 		far.Close()
@@ -89,11 +95,10 @@ func TestSlowAnswer(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l, node := piped(t, func(nc net.Conn) net.Conn { return nc })
-				if a := l.g.answers; c.held > 0 {
-					if err := a.acquire(t.Context(), a.limit); err != nil {
-						t.Fatal(err)
-					}
-					time.AfterFunc(c.held, func() { a.release(a.limit) })
+				if memory := l.g.answers.memory; c.held > 0 {
+					other := memory.Hold(l.client.Client(), nil)
+					other.Force(memory.Size())
+					time.AfterFunc(c.held, other.Release)
 				}
 				began := time.Now()
 				var size int
@@ -125,6 +130,46 @@ func TestSlowAnswer(t *testing.T) {
 				}
 				if end := <-ended; end != c.end || (failed == nil) != (c.pieces == 10) || failed == nil && size != len(answer)-8 {
 					t.Errorf("%d bytes after %v, %v", size, end, failed)
+				}
+			})
+		})
+	}
+}
+
+// After it has told a delay, a node reads and answers nothing for that long. The link waits, also with a
+// request that has no answer and so was never told.
+func TestThrottledLinkIsNotLost(t *testing.T) {
+	const delay = 2 * time.Minute
+	for _, when := range []string{"before the delay", "during the delay", "without an answer"} {
+		t.Run(when, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, node := piped(t, func(nc net.Conn) net.Conn { return nc })
+				ended := make(chan error, 1)
+				f := newFlight(kmsg.NewPtrProduceRequest(), "test")
+				f.deadline = time.Now().Add(answerSlack)
+				f.silent = when == "without an answer"
+				f.done = func(_ []byte, _ func(), _ bool, err error) { ended <- err }
+				if when == "during the delay" {
+					l.throttle(int32(delay.Milliseconds()))
+				}
+				if err := l.send(f); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				if when == "before the delay" {
+					l.throttle(int32(delay.Milliseconds()))
+				}
+				time.Sleep(delay)
+				if _, err := io.ReadFull(node, make([]byte, len(f.frame[0]))); err != nil {
+					t.Fatal(err)
+				}
+				if !f.silent {
+					if _, err := node.Write([]byte{0, 0, 0, 4, 0, 0, 0, 1}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if err := <-ended; err != nil {
+					t.Error(err)
 				}
 			})
 		})

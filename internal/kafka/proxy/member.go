@@ -51,9 +51,12 @@ func (v *view) watch(ctx context.Context, m *member) {
 		v.mu.Lock()
 		addr := m.addr
 		v.mu.Unlock()
-		err := v.follow(ctx, m, addr)
+		beats, err := v.follow(ctx, m, addr)
 		if ctx.Err() != nil {
 			return
+		}
+		if beats > 0 && closedByNode(err) { // if the node has stopped, the next connection fails
+			continue
 		}
 		if v.lost(m, err) {
 			return
@@ -62,38 +65,39 @@ func (v *view) watch(ctx context.Context, m *member) {
 	}
 }
 
-// follow stays connected to a node and returns why that has ended. Whoever answers
-// has to be that node: nodes that were started again may have one another's address.
-func (v *view) follow(ctx context.Context, m *member, addr string) error {
+// follow stays connected to a node and returns how often it has answered and why that has ended.
+// Whoever answers has to be that node: nodes that were started again may have one another's address.
+func (v *view) follow(ctx context.Context, m *member, addr string) (beats int, err error) {
 	l := v.g.dial(m.id, addr)
 	defer l.close()
 	speaks, err := v.askVersions(ctx, l)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := v.confirm(ctx, l, m.id); err != nil {
-		return err
+		return 0, err
 	}
-	for beat := 1; ; beat++ {
-		if beat%featureBeats == 0 {
+	for {
+		if (beats+1)%featureBeats == 0 {
 			if speaks, err = v.askVersions(ctx, l); err != nil {
-				return err
+				return beats, err
 			}
 		}
 		hctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
 		resp, err := v.g.ask(hctx, l, metadataRequest(), gatewayClient)
 		cancel()
 		if err != nil {
-			return err
+			return beats, err
 		}
 		r := resp.(*kmsg.MetadataResponse)
 		if !v.brokers(r.ClusterID, r.Brokers) {
-			return errors.New("it belongs to another cluster")
+			return beats, errors.New("it belongs to another cluster")
 		}
 		v.heard(m, addr, speaks, r)
+		beats++
 		_ = pace.Sleep(ctx, heartbeat) // the loop looks at ctx
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return beats, ctx.Err()
 		}
 	}
 }

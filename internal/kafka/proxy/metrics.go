@@ -36,9 +36,6 @@ func newMetrics(g *Gateway, reg prometheus.Registerer) (*metrics, error) {
 			_, known := g.view.size()
 			return float64(known)
 		}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "answer_memory_bytes", Help: "Bytes of node responses that clients have not read yet."}, func() float64 {
-			return float64(g.answers.inUse())
-		}),
 	); err != nil {
 		return nil, fmt.Errorf("register kafka gateway metrics: %w", err)
 	}

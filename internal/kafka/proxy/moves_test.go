@@ -225,7 +225,7 @@ func TestDepartedClientBarsNoLeader(t *testing.T) {
 	cancel()
 	for _, ctx := range []context.Context{departed, t.Context()} {
 		s := &session{g: &Gateway{view: v}, ctx: ctx}
-		s.suspect(p, 1)
+		s.suspect(p, 1, errLinkClosed)
 		if _, err := v.leader(p); (err == nil) != (ctx == departed) {
 			t.Errorf("the session ended with %v, and the leader with %v", ctx.Err(), err)
 		}

@@ -15,15 +15,15 @@ const keepAnswer = 5 * time.Second
 
 // standing is a fetch at one node: under way, or answered and not used yet.
 type standing struct {
-	node  int32
-	class class
-	link  *link
-	key   string // what was asked
+	node   int32
+	flight *flight
+	key    string // what was asked
 
 	// Set when it lands.
-	err  error
-	resp *kmsg.FetchResponse
-	size int // of its records
+	err      error
+	resp     *kmsg.FetchResponse
+	size     int // of its records
+	landedAt time.Time
 
 	mu    sync.Mutex
 	state standingState
@@ -31,6 +31,7 @@ type standing struct {
 	free  func()        // gives the answer's memory back
 	bell  chan struct{} // of the fetch that waits
 	timer *time.Timer
+	delay time.Duration // for which the client was told not to come back
 }
 
 type standingState uint8
@@ -68,10 +69,13 @@ func (ss *standings) ask(op *fetchOp, node int32, parts []*fetchPart, share int)
 		wait = 0
 	}
 	req := shareOf(op.req, parts, share, wait)
-	st = &standing{node: node, class: c, link: l, key: key, bell: op.bell}
 	f := newFlight(req, op.call.ClientID())
+	st = &standing{node: node, flight: f, key: key, bell: op.bell}
+	f.holder = st
 	f.deadline = time.Now().Add(wait + answerSlack)
-	f.done = func(body []byte, release func(), _ bool, err error) { st.land(req.Version, body, release, err) }
+	f.done = func(body []byte, release func(), _ bool, err error) {
+		st.land(req.Version, body, release, err, l.throttle)
+	}
 	ss.s.g.metrics.forwarded.WithLabelValues("Fetch").Inc()
 	if err := l.send(f); err != nil {
 		return nil, err
@@ -147,8 +151,8 @@ func fetchKey(req *kmsg.FetchRequest, parts []*fetchPart) string {
 	return string(b)
 }
 
-// land takes the node's answer. It runs on the link.
-func (st *standing) land(version int16, body []byte, release func(), err error) {
+// land takes the node's answer. It runs on the link, which it tells of a delay.
+func (st *standing) land(version int16, body []byte, release func(), err error, throttle func(millis int32)) {
 	var resp *kmsg.FetchResponse
 	size := 0
 	if err == nil {
@@ -159,6 +163,7 @@ func (st *standing) land(version int16, body []byte, release func(), err error) 
 		}
 	}
 	if err == nil {
+		throttle(resp.ThrottleMillis)
 		for i := range resp.Topics {
 			for j := range resp.Topics[i].Partitions {
 				size += len(resp.Topics[i].Partitions[j].RecordBatches)
@@ -167,6 +172,7 @@ func (st *standing) land(version int16, body []byte, release func(), err error) 
 	}
 	st.mu.Lock()
 	st.state, st.err, st.resp, st.size = landed, err, resp, size
+	st.landedAt = time.Now()
 	if err == nil {
 		st.free = release
 	}
@@ -184,10 +190,11 @@ func (st *standing) land(version int16, body []byte, release func(), err error) 
 	}
 }
 
-// keep has an answer that nobody claims let go after a while.
-func (st *standing) keep() {
+// keep has an answer that nobody claims let go after a while, which begins when the client's delay is over.
+func (st *standing) keep(delay time.Duration) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	st.delay = delay
 	st.keepLocked()
 }
 
@@ -198,7 +205,7 @@ func (st *standing) keepLocked() {
 	if st.timer != nil {
 		st.timer.Stop()
 	}
-	st.timer = time.AfterFunc(keepAnswer, st.abandon)
+	st.timer = time.AfterFunc(st.delay+keepAnswer, st.abandon)
 }
 
 // adopt has another fetch told. It returns false when the answer was let go.

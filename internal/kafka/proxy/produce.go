@@ -27,7 +27,7 @@ import (
 //     without a producer id is REQUEST_TIMED_OUT then: nobody knows what became of
 //     it.
 //   - Whatever can't be sent waits for a leader, for three quarters of the time
-//     that the client gives.
+//     that the client gives, or until its memory is needed (giveway.go).
 
 const (
 	retryPause    = 20 * time.Millisecond
@@ -45,6 +45,7 @@ const (
 	waiting batchState = iota // for its turn or a leader
 	sent
 	bounced // sent, and to be sent again
+	settled
 )
 
 // batch is a partition's part of a Produce request.
@@ -114,6 +115,7 @@ func (s *session) produce(ctx context.Context, call *kafka.Call, req *kmsg.Produ
 		l.queue = append(l.queue, b)
 		touched = append(touched, l)
 	}
+	call.OnGiveWay(ls.giveWay)
 	ls.pumpLocked(touched)
 }
 
@@ -175,6 +177,7 @@ func (ls *lanes) landed(on *link, req *kmsg.ProduceRequest, batches []*batch, bo
 	}
 	touched := make([]*lane, 0, len(batches))
 	if resp != nil && err == nil {
+		on.throttle(resp.ThrottleMillis)
 		results, whole := resultsOf(resp), batches[0].op.resp
 		whole.ThrottleMillis = max(whole.ThrottleMillis, resp.ThrottleMillis)
 		for _, b := range batches {
@@ -191,7 +194,7 @@ func (ls *lanes) landed(on *link, req *kmsg.ProduceRequest, batches []*batch, bo
 		for _, b := range batches {
 			touched = append(touched, b.lane)
 			if err != nil {
-				ls.s.suspect(b.lane.part, on.node)
+				ls.s.suspect(b.lane.part, on.node, err)
 			}
 			ls.lostLocked(b, reached, err)
 		}

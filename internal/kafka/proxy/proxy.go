@@ -97,11 +97,7 @@ func New(opts Options) (*Gateway, error) {
 		opts.Dial = dial.TCP(0)
 	}
 	opts.Dial = dial.WarnOfDNS(opts.Dial, opts.Logger)
-	limit := opts.Limits.MaxResponseMemory
-	if limit == 0 {
-		limit = 512 << 20
-	}
-	g := &Gateway{opts: opts, log: opts.Logger, answers: &answers{limit: limit}, sessions: make(map[*session]struct{})}
+	g := &Gateway{opts: opts, log: opts.Logger, sessions: make(map[*session]struct{})}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.view = newView(g)
 	g.view.cluster = opts.ClusterID
@@ -125,7 +121,11 @@ func New(opts Options) (*Gateway, error) {
 		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Board: opts.Board, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})
-	return g, err
+	if err != nil {
+		return nil, err
+	}
+	g.answers = &answers{memory: g.server.Responses()}
+	return g, nil
 }
 
 // Run serves until ctx ends, or a listener fails, and closes the gateway.

@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -137,6 +139,15 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 // go_ runs f in a goroutine that Close waits for.
 func (s *session) go_(f func()) { s.wg.Go(f) }
 
+// background is go_ for callers that may outlive the session: it does nothing once that is closed.
+func (s *session) background(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.go_(f)
+	}
+}
+
 // Close implements kafka.ForwardSession.
 func (s *session) Close() {
 	s.cancel()
@@ -156,9 +167,15 @@ func (s *session) Close() {
 	s.g.mu.Unlock()
 }
 
-// suspect has all sessions avoid a leader whose request has failed, unless the client's departure explains that.
-func (s *session) suspect(p part, node int32) {
-	if s.ctx.Err() == nil {
+// suspect has all sessions avoid a leader whose request has failed, unless the cause may concern only this client.
+// A node closes a link to make room, and leaves one unread for a quota. If it has stopped instead, it refuses
+// the next link or misses the gateway's heartbeats.
+func (s *session) suspect(p part, node int32, cause error) {
+	switch {
+	case s.ctx.Err() != nil, errors.Is(cause, errGaveWay):
+	case closedByNode(cause), errors.Is(cause, os.ErrDeadlineExceeded):
+		s.g.view.refreshSoon(p.topicKey)
+	default:
 		s.g.view.suspect(p, node)
 	}
 }
@@ -177,11 +194,15 @@ func (s *session) link(node int32, c class) (*link, error) {
 	}
 	l := s.links[key]
 	if l == nil || l.broken() || l.addr != addr {
+		var pause time.Duration
 		if old := l; old != nil {
+			if old.turnedAway() {
+				pause = redialPause
+			}
 			// Not here: what fails asks for the locks that the caller has.
 			s.go_(func() { old.fail(errLinkClosed) })
 		}
-		l = s.g.dialFor(&s.client, node, addr)
+		l = s.g.dialFor(&s.client, node, addr, pause)
 		s.links[key] = l
 	}
 	return l, nil

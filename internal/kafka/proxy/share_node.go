@@ -16,19 +16,19 @@ var errAckOmitted = kafka.Errorf(kerr.UnknownServerError, "the partition's leade
 
 // shareNode is a share session at one node. All of its requests are ShareFetch.
 type shareNode struct {
-	link     *link
-	epoch    int32 // of the next request
-	has      map[kafka.SharePartition]bool
-	fetched  []kafka.SharePartition // by the last fetch or announcement
-	failed   bool                   // one of those had an error
-	watch    chan struct{}          // closed when the watch has returned; nil if there is none
-	throttle time.Duration          // by which the node may delay the next request
+	link    *link
+	epoch   int32 // of the next request
+	has     map[kafka.SharePartition]bool
+	fetched []kafka.SharePartition // by the last fetch or announcement
+	failed  bool                   // one of those had an error
+	watch   chan struct{}          // closed when the watch has returned; nil if there is none
 }
 
 // shareReply is a node's response, whose records are valid until release, or an error.
 type shareReply struct {
 	resp    *kmsg.ShareFetchResponse
 	release func()
+	flight  *flight
 	err     error
 }
 
@@ -78,18 +78,19 @@ func (op *shareOp) request(n *shareNode) *kmsg.ShareFetchRequest {
 // send calls done once. done must not block.
 func (op *shareOp) send(n *shareNode, req *kmsg.ShareFetchRequest, done func(shareReply)) {
 	f := newFlight(req, op.call.ClientID())
-	f.deadline = time.Now().Add(time.Duration(req.MaxWaitMillis)*time.Millisecond + n.throttle + groupLimit)
+	f.deadline = time.Now().Add(time.Duration(req.MaxWaitMillis)*time.Millisecond + groupLimit)
 	f.done = func(body []byte, release func(), _ bool, err error) {
 		resp := &kmsg.ShareFetchResponse{Version: req.Version}
 		if err == nil {
 			if err = kafka.DecodeAnswer(resp, body); err == nil {
+				n.link.throttle(resp.ThrottleMillis)
 				err = shareError(resp.ErrorCode, resp.ErrorMessage)
 			}
 			if err != nil {
 				release()
 			}
 		}
-		done(shareReply{resp, release, err})
+		done(shareReply{resp: resp, release: release, flight: f, err: err})
 	}
 	op.s.g.metrics.forwarded.WithLabelValues("ShareFetch").Inc()
 	if err := n.link.send(f); err != nil {
@@ -204,8 +205,8 @@ func (op *shareOp) leaveWatch(n *shareNode) {
 
 // take passes a node's results on to the client.
 func (op *shareOp) take(n *shareNode, r shareReply, acked []kafka.SharePartition) {
-	op.lockMillis, n.throttle = r.resp.AcquisitionLockTimeoutMillis, time.Duration(r.resp.ThrottleMillis)*time.Millisecond
-	op.call.Throttle(n.throttle)
+	op.lockMillis = r.resp.AcquisitionLockTimeoutMillis
+	op.call.Throttle(time.Duration(r.resp.ThrottleMillis) * time.Millisecond)
 	ackErrs, delivered := map[kafka.SharePartition]error{}, false
 	for _, t := range r.resp.Topics {
 		for i := range t.Partitions {
@@ -231,7 +232,9 @@ func (op *shareOp) take(n *shareNode, r shareReply, acked []kafka.SharePartition
 		}
 		op.call.Result(p).AckErr = err
 	}
-	if !delivered {
+	if delivered {
+		r.flight.handOver()
+	} else {
 		r.release()
 	}
 }

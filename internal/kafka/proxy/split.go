@@ -103,7 +103,7 @@ func (q *pieces[Q, R]) sort(node int32, at []int, resp kmsg.Response, err error,
 			case q.once:
 				got[i] = q.refused(i, kerr.RequestTimedOut.Code)
 			default:
-				q.s.suspect(q.parts[i], node)
+				q.s.suspect(q.parts[i], node, err)
 				codes[i] = codeOf(err)
 				left = append(left, i)
 			}

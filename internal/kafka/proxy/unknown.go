@@ -72,7 +72,7 @@ func (s *session) refresh(ctx context.Context, keys []topicKey) {
 		if err != nil || len(req.Topics) == 0 {
 			continue
 		}
-		if resp, err := s.g.ask(ctx, l, req, gatewayClient); err == nil {
+		if resp, err := s.g.ask(ctx, l, req, s.client.Client().ClientID); err == nil {
 			s.unknown.learn(resp.(*kmsg.MetadataResponse).Topics)
 		}
 	}
