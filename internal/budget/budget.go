@@ -194,9 +194,13 @@ func (b *Budget) refuse(n int64, seesOwners bool) error {
 	}
 	err := fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
 		ErrExceeded, used, limit, b.name, n, b.flag)
-	jobs.Budget.Note(b.board, b, err)
-	if seesOwners && largest != "" {
-		return fmt.Errorf("%w; the largest owner is %s", err, largest)
+	withOwner := err
+	if largest != "" {
+		withOwner = fmt.Errorf("%w; the largest owner is %s", err, largest)
+	}
+	jobs.Budget.Note(b.board, b, withOwner)
+	if seesOwners {
+		return withOwner
 	}
 	return err
 }

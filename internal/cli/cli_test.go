@@ -65,6 +65,8 @@ var commandCases = []commandCase{
 	{path: "shard merge", json: "99998 99999 -o json", code: exitcode.Refused, fails: "4"},
 	{path: "shard move", json: "{shard} --to 3,2,1 -o json", fails: "0 --to 1,2,3"},
 	{path: "partition move", json: "orders/0 --to 1,2,3 -o json", fails: "orders/0 --to 1,1"},
+	{path: "client list", json: "--client-id nobody -o json", fails: "--address 10.0.0.0/33"},
+	{path: "client disconnect", json: "--client-id nobody -o json", fails: "--yes"},
 	{path: "node list", json: "-o json", fails: "--http {dead}"},
 	{path: "node describe", json: "1 -o json", fails: "7"},
 	{path: "node may-stop", json: "3 --timeout 1m -o json", fails: "7"},

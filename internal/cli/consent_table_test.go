@@ -11,7 +11,7 @@ import (
 
 // readers change nothing in a cluster or in an existing file.
 var readers = []string{
-	"acl list", "backup list", "cluster config get", "cluster health", "cluster rebalance status", "cluster status", "completion",
+	"acl list", "backup list", "client list", "cluster config get", "cluster health", "cluster rebalance status", "cluster status", "completion",
 	"config check", "config print", "debug manifest", "debug segment", "debug wal", "export", "group config get", "group describe",
 	"group list", "healthcheck", "mirror status", "node describe", "node list", "node may-stop", "ops describe", "ops list", "ops wait",
 	"partition list", "profile describe", "profile list", "quota list", "schema check", "schema describe", "schema diff", "schema list",
@@ -91,6 +91,7 @@ var scenes = []scene{
 		{of: "group delete", with: "bill*", code: refused, says: needsYes},
 		{of: "group delete-offsets", with: "billing orders", code: refused, says: needsYes},
 		{of: "group reset", with: "billing --to start", code: 0, says: "add --execute"},
+		{of: "client disconnect", with: "--client-id kgo", code: refused, says: needsYes},
 		{of: "txn abort", with: "invoicing", code: refused, says: needsYes},
 		{of: "schema delete", with: "orders-value --permanent", code: refused, says: needsYes},
 		{of: "user delete", with: "alice", code: refused, says: needsYes},
@@ -114,6 +115,8 @@ var scenes = []scene{
 		{of: "POST /api/dashboard/delete-group", with: `{"group":"bill*"}`, code: notFound, says: "bill*"},
 		{of: "POST /api/dashboard/reset-group", with: `{"group":"billing","to":"start"}`, code: http.StatusOK, says: `"plan"`},
 		{of: "POST /api/dashboard/abort-transaction", with: `{"id":"inv*"}`, code: notFound, says: "inv*"},
+		{of: "POST /clients/disconnect", with: "{}", code: badRequest, says: "no user"},
+		{of: "POST /api/dashboard/disconnect-clients", with: "{}", code: badRequest, says: "no user"},
 		{of: "POST /api/dashboard/delete-user", with: `{"user":"*"}`, code: notFound, says: "does not exist"},
 		{of: "POST /api/dashboard/delete-acl", with: `{"principal":"User:alice"}`, code: badRequest, says: "resource type"},
 		{of: "DELETE /registry/subjects/{subject}", path: "/registry/subjects/ord*", code: notFound, says: "40401"},

@@ -40,6 +40,7 @@ var equivalents = map[string][]string{
 	"cluster check":          {"cluster self-test"},
 	"cluster level":          {"kafka-features"},
 	"cluster verify":         {"kafka-replica-verification"},
+	"client list":            {"cluster connections"},
 	"node":                   {"broker", "brokers", "cluster brokers", "redpanda admin brokers"},
 	"node list":              {"get brokers"},
 	"node drain":             {"cluster maintenance"},

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/applycmd"
 	"github.com/raftsman/raftsman/internal/cli/backupcmd"
 	"github.com/raftsman/raftsman/internal/cli/benchcmd"
+	"github.com/raftsman/raftsman/internal/cli/clientcmd"
 	"github.com/raftsman/raftsman/internal/cli/clustercmd"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/debugcmd"
@@ -101,7 +102,7 @@ set. Use -o json or -o yaml in scripts.`,
 	cluster.AddCommand(kafkacmd.NewClusterConfig())
 	root.AddCommand(
 		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), schemacmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), mirrorcmd.New(), clustercmd.NewNode(), clustercmd.NewOps(),
-		applycmd.NewApply(), applycmd.NewExport(),
+		clientcmd.New(), applycmd.NewApply(), applycmd.NewExport(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)

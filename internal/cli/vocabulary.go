@@ -19,7 +19,7 @@ var tasks = []struct{ title, commands string }{
 	{"Configuration", "apply export profile config"},
 	{"Security", "user acl quota security"},
 	{"Server", "dev serve gateway healthcheck kubernetes"},
-	{"Cluster", "cluster node partition shard ops"},
+	{"Cluster", "cluster node partition shard ops client"},
 	{"Backup and Mirror", "backup mirror"},
 	{"Diagnostic", "bench debug torture"},
 }

@@ -41,6 +41,7 @@ func (id Identity) String() string {
 // A Client is all connections with one identity. Whoever serves them adds to its counters.
 type Client struct {
 	Identity
+	Since time.Time // when its counters began
 
 	Requests       atomic.Int64
 	Received, Sent atomic.Int64 // bytes from and to the client

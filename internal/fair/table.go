@@ -85,7 +85,7 @@ func (t *Table) Join(id Identity, disconnect func(cause error)) *Member {
 
 func (t *Table) addLocked(id Identity) *Client {
 	id.ClientID = strings.Clone(id.ClientID)
-	c := &Client{Identity: id, members: make(map[*Member]struct{})}
+	c := &Client{Identity: id, Since: time.Now(), members: make(map[*Member]struct{})}
 	t.clients[id] = c
 	for _, key := range tallyKeys(id) {
 		shared := t.tallies[key]

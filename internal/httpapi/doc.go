@@ -36,6 +36,8 @@
 //	PUT  /rebalance        switch the balancer
 //	GET  /cluster/resize/N what remains of a resize
 //	POST /cluster/resize/N submit its operations
+//	GET  /clients          ?user=&client_id=&software=&address=&by=: clientlist.Listing
+//	POST /clients/disconnect  clientlist.Selector
 //
 // These are for commands, joining nodes and the console:
 //

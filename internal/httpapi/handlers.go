@@ -58,6 +58,9 @@ func handler(opts Options, m *metrics) http.Handler {
 		operator(mux, opts)
 		security(mux, opts)
 	}
+	if opts.ClientList != nil {
+		clientRoutes(mux, opts)
+	}
 	if opts.Mirrors != nil {
 		mirrors(mux, opts)
 	}

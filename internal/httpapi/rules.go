@@ -64,6 +64,9 @@ var rules = map[string]rule{
 	"GET /nodes/{id}/may-stop":   describes,
 	"POST /security/check-token": describes,
 
+	"GET /clients":             describes,
+	"POST /clients/disconnect": alters,
+
 	"GET /cluster/resize/{size}":  describes,
 	"POST /cluster/resize/{size}": alters,
 

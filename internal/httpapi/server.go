@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/fair"
@@ -85,6 +86,8 @@ type Options struct {
 	Refiller Refiller
 	// Operator serves the paths for operators. Default: no such paths.
 	Operator Operator
+	// ClientList serves /clients and /clients/disconnect. Default: no such paths.
+	ClientList *clientlist.Cluster
 	// Mirrors serves the paths below /mirrors. It needs Preflight. Default: no such paths.
 	Mirrors Mirrors
 	// Preflight checks a mirror that does not exist yet, and changes nothing.

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -87,9 +88,26 @@ var (
 	Enforcement  = job(Kind{What: "the enforcement of security cannot be recorded", Remedy: checkEtcd, Grace: slow, Scoped: true})
 	DenyFile     = job(Kind{What: "the deny file cannot be read, so its previous content applies", Remedy: "correct the file", Scoped: true})
 	TokenKeys    = job(Kind{What: "the token issuer's keys cannot be fetched, so the known ones apply", Remedy: "check --oauth-jwks-url and --oauth-ca", Grace: slow, Scoped: true})
-	Budget       = job(Kind{What: "requests are refused for lack of memory", Remedy: "raise that budget, or give the node more memory", Expiry: brief, Scoped: true})
+	Budget       = job(Kind{What: "requests are refused for lack of memory", Remedy: "see raftsman client list, raise that budget, or give the node more memory", Expiry: brief, Scoped: true})
 	Connections  = job(Kind{What: "new connections are refused", Remedy: "look for clients that leak connections, or raise the limits of connections and open files", Expiry: brief, Scoped: true})
 )
+
+// ResourceFull is about a pool that clients share. It is reported as a ScarceResource.
+var ResourceFull = row(Kind{
+	Name: "resource-full", Severity: degraded, Grace: 20 * time.Second, Expiry: usual, Scoped: true,
+	What:   "on $NODES, clients wait, are refused or must give way for lack of a shared resource",
+	Remedy: "raftsman client list shows who holds it; correct or disconnect that client",
+})
+
+// ScarceResource returns ResourceFull for one resource, which then has its own finding. The flag may be empty.
+func ScarceResource(name, flag string) *Kind {
+	k := *ResourceFull
+	k.What = strings.Replace(k.What, "a shared resource", name, 1)
+	if flag != "" {
+		k.Remedy += ", or raise " + flag
+	}
+	return &k
+}
 
 // SpaceMissing is reported by the controller.
 var SpaceMissing = row(Kind{

@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/broker/lag"
 	"github.com/raftsman/raftsman/internal/broker/producerid"
+	"github.com/raftsman/raftsman/internal/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/cluster/health"
@@ -67,6 +68,7 @@ type core struct {
 	transactions *transactions.Manager
 	broker       *broker.Broker
 	admin        *admin.Service
+	clientList   *clientlist.Cluster
 	lag          *lag.Monitor
 	copier       *copier.Copier
 	mirrors      *mirror.Service
@@ -81,6 +83,7 @@ type core struct {
 func (n *Node) openCore(strict bool) error {
 	for _, step := range []func() error{
 		n.openDisks, n.openTiering, func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openShares, n.openServices, n.openMirrors,
+		n.openClientList,
 	} {
 		if err := step(); err != nil {
 			return err

@@ -87,7 +87,7 @@ func (n *Node) openServers() error {
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests, Mirrors: n.mirrors, Preflight: n.preflight,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
-		Contact: n.monitor.Contact, MissingCopies: n.integrity.MissingCopies,
+		Contact: n.monitor.Contact, MissingCopies: n.integrity.MissingCopies, ClientList: n.clientList,
 		Seed: httpapi.Seed{
 			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(), Etcd: n.cfg.etcdWhereabouts,
 			JoinSecret: seed.Secret(n.cfg.Security.JoinSecretFile), GatewaySecret: seed.Secret(n.cfg.Security.GatewaySecretFile),
@@ -202,7 +202,7 @@ func (n *Node) openDashboard() error {
 				n.writers.Each(info.ID, each)
 			}
 		},
-		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas, BuiltInSchemas: n.schemas.Reader,
+		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas, BuiltInSchemas: n.schemas.Reader, ClientList: n.clientList,
 		Submit: func(ctx context.Context, op cluster.Op) (string, error) {
 			submitted, err := httpapi.Submit(ctx, n.admin, "", op)
 			return submitted.ID, err

@@ -175,6 +175,7 @@ func TestMetrics(t *testing.T) {
 // areas are the tables of docs/reference/metrics.md: the first that fits a metric has it.
 var areas = []struct{ title, prefixes string }{
 	{"Kafka clients", "kafka_"},
+	{"Resources that clients share", "pool_"},
 	{"Consumer groups", "group_ groups_ coordinator_"},
 	{"Dead letters", "dead_letters_"},
 	{"Tiered storage", "tiered_ topic_tiered_"},

@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
+	"github.com/raftsman/raftsman/internal/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -182,12 +183,15 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	registry := cmdutil.NewRegistry()
 	clients := fair.NewTable()
+	registry.MustRegister(clientlist.Metrics{Table: clients})
+	clientList := clientlist.NewProcess(clientlist.Options{Table: clients, Gateway: ln.Addr().String(), Logger: log})
 	listener, plaintext := g.listener, g.etcd.cfg.Security.AllowPlaintext
 	open := keyring.Dial(dial.TCP(seedTimeout), tlsnet.Target{Plaintext: plaintext})
 	kafkaSeeds := &nodeSeeds{nodes: g.nodes, of: func(n cluster.Node) string { return kafkaOf(n, listener) }, etcd: etcd, keys: keys, log: log}
 	webSeeds := &nodeSeeds{nodes: g.httpNodes, of: func(n cluster.Node) string { return n.HTTP }, etcd: etcd, keys: keys, log: log}
 	web, err := rpc.NewProxy(rpc.ProxyOptions{
-		Seeds: webSeeds.addresses, Dial: open, Anonymous: plaintext, Unsecured: keyring == nil, Clients: clients, Limits: g.http, Logger: log,
+		Seeds: webSeeds.addresses, Amend: clientList.Amend, Dial: open, Anonymous: plaintext, Unsecured: keyring == nil,
+		Clients: clients, Limits: g.http, Logger: log,
 	})
 	if err != nil {
 		return err
@@ -213,6 +217,10 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		Keyring: keyring, Access: access.HTTP{Anonymous: plaintext}, PublicMetrics: g.etcd.cfg.Security.PublicMetrics,
 	}
 	runs := []func(context.Context) error{kg.Run, web.Run}
+	runs = append(runs, func(ctx context.Context) error {
+		clientList.Run(ctx)
+		return nil
+	})
 	if keyring != nil {
 		serving.Admit = web.Admit
 		registry.MustRegister(keyring.Metric())

@@ -34,6 +34,8 @@ const (
 
 	KindCount = byte(replication.KindUser + 57) // how many records would these limits delete
 
+	KindClients = byte(replication.KindUser + 58) // list or disconnect the node's clients
+
 	KindClock = byte(replication.KindUser + 37) // what time does the node have
 
 	kindLeaderDigest  = byte(replication.KindUser + 28) // one way: a digest of what a node leads

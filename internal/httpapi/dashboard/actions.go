@@ -90,7 +90,8 @@ func (d *Dashboard) actionRoutes(mux *http.ServeMux) {
 		"delete-topic": action(d, deleteTopic), "empty-topic": action(d, emptyTopic), "delete-group": action(d, deleteGroup),
 		"redrive": action(d, redriveLetters), "alter-group": action(d, alterGroup),
 		"set-quota": action(d, setQuota), "abort-transaction": action(d, abortTransaction),
-		"set-user": action(d, setUser), "delete-user": action(d, deleteUser), "create-acl": action(d, createACL), "delete-acl": action(d, deleteACL),
+		"disconnect-clients": action(d, disconnectClients),
+		"set-user":           action(d, setUser), "delete-user": action(d, deleteUser), "create-acl": action(d, createACL), "delete-acl": action(d, deleteACL),
 	} {
 		mux.HandleFunc("POST /api/dashboard/"+name, d.guard(h))
 	}

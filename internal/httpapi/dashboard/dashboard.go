@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/fair"
@@ -58,6 +59,8 @@ type Options struct {
 	Connect func(auth.Caller) net.Conn
 	// Submit starts an operation, and returns its id.
 	Submit func(context.Context, cluster.Op) (string, error)
+	// ClientList lists and disconnects the clients of all nodes. Default: the page of clients shows an error.
+	ClientList *clientlist.Cluster
 	// AllowActions offers actions to other machines although no ACLs are enforced.
 	AllowActions bool
 	// Schemas is an external registry, which decodes keys and values for all viewers.

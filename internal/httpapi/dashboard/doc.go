@@ -25,6 +25,7 @@
 //	GET /api/dashboard/access    users and ACLs
 //	GET /api/dashboard/topics    the state of the viewer's topics, without the cluster's
 //	GET /api/dashboard/counts    how many records each topic holds
+//	GET /api/dashboard/clients   the same as GET /clients
 //	GET /api/dashboard/quotas    all quotas
 //	GET /api/dashboard/transactions  open transactions; with ?all, every transactional id
 //	POST /api/dashboard/login    with /api/dashboard/logout and GET /ui/forget-password: see login.go

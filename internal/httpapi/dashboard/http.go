@@ -35,6 +35,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	d.actionRoutes(mux)
 	mux.HandleFunc("POST /api/dashboard/search", d.guard(d.search))
 	d.loginRoutes(mux)
+	data("/api/dashboard/clients", d.listClients)
 	data("/api/dashboard/quotas", d.quotas)
 	data("/api/dashboard/topics", d.shared(func(*http.Request) (string, question, error) {
 		return "topics", func(context.Context, *kafkaSide) (any, error) { return d.topicState(), nil }, nil

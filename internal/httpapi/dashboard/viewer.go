@@ -38,6 +38,7 @@ var rules = map[string]rule{
 	"/api/dashboard/topics":       {},
 	"/api/dashboard/counts":       {},
 	"/api/dashboard/transactions": {},
+	"/api/dashboard/clients":      {auth.Describe, auth.ClusterType, ""},
 	"/api/dashboard/quotas":       {auth.DescribeConfigs, auth.ClusterType, ""},
 	"/api/dashboard/session":      {},
 	"/api/dashboard/history":      {auth.Describe, auth.ClusterType, ""},

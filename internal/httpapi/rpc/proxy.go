@@ -48,6 +48,8 @@ type ProxyOptions struct {
 	Seeds func(context.Context) ([]string, error)
 	// Dial connects to a node, with the gateway's certificate if it has one. Default: TCP.
 	Dial dial.Func
+	// Amend may change a node's response before it is passed on. It may be nil.
+	Amend func(*http.Response) error
 	// Anonymous says that the gateway serves callers without credentials.
 	Anonymous bool
 	// Unsecured says that the gateway has no certificate. Its refusals then name the largest owner.
@@ -112,7 +114,8 @@ func NewProxy(opts ProxyOptions) (*Proxy, error) {
 			}
 			p.admission.refuse(w, r, e)
 		},
-		ErrorLog: slog.NewLogLogger(opts.Logger.Handler(), slog.LevelDebug),
+		ModifyResponse: opts.Amend,
+		ErrorLog:       slog.NewLogLogger(opts.Logger.Handler(), slog.LevelDebug),
 	}
 	return p, nil
 }
@@ -125,6 +128,7 @@ const consoleAPI = "/api/dashboard/"
 // ProxyPaths are what a proxy has: the services, the console, and what nodes tell operators.
 func ProxyPaths() []string {
 	return append(Paths(), "/health.json", "/nodes", "/nodes/", "/partitions", "/shards", "/ops", "/ops/", "/rebalance", "/cluster/resize/", "/mirrors", "/mirrors/", "/whoami",
+		"/clients", "/clients/disconnect",
 		schema.RegistryPath, schema.RegistryPath+"/", "/{$}", "/ui/", consoleAPI)
 }
 

@@ -47,6 +47,7 @@ func testConsoleActions(t *testing.T, s *secured) {
 		{"search", `{"topic":"$TOPIC","export":"csv"}`, onTopic(opRead), "", "counts", `"$TOPIC":2`},
 		{"abort-transaction", `{"id":"$TXN"}`, onTransaction(opWrite), "", "counts", `"$TOPIC":3`}, // with the marker
 		{"set-quota", `{"client_id":"$TOPIC","limits":{"producer_byte_rate":"1KiB"}}`, onCluster(opAlterConfigs), "AlterClientQuotas", "quotas", `"$TOPIC","limits":{"producer_byte_rate":1024}`},
+		{"disconnect-clients", `{"client_id":"$TOPIC"}`, onCluster(opAlter), "", "clients?client_id=$TOPIC", `"clients":[]`},
 		{"empty-topic", `{"topic":"$TOPIC"}`, onTopic(opDelete), "", "counts", `"$TOPIC":0`},
 		{"delete-group", `{"group":"$GROUP"}`, onGroup(opDelete), "", "group?name=$GROUP", "does not exist"},
 		{"move-partition", `{"topic":"$TOPIC","partition":0,"replicas":[2]}`, onCluster(opAlter), "", "topics", `"$TOPIC","partition":0,"leader":2`},

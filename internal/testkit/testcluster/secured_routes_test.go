@@ -89,6 +89,9 @@ var routeCases = []webCase{
 	{route: "PUT /log/level", body: `{"level":"error"}`, needs: alterCluster, nodeOnly: true},
 	{route: "POST /cluster/verify", body: `{"topics":["$TOPIC"]}`, needs: alterCluster, nodeOnly: true},
 
+	{route: "GET /clients", needs: describeCluster},
+	{route: "POST /clients/disconnect", body: `{"client_id":"nobody"}`, needs: alterCluster},
+
 	{route: "GET /mirrors", needs: describeCluster},
 	{route: "GET /mirrors/{name}", path: "/mirrors/none", needs: describeCluster, status: notFound},
 	{route: "POST /mirrors/{name}", path: "/mirrors/none", body: "{}", needs: alterCluster, status: malformed},
@@ -131,6 +134,7 @@ var routeCases = []webCase{
 	{route: "GET /api/dashboard/state", needs: describeCluster},
 	{route: "GET /api/dashboard/figures", needs: describeCluster},
 	{route: "GET /api/dashboard/history", needs: describeCluster},
+	{route: "GET /api/dashboard/clients", needs: describeCluster},
 	{route: "GET /api/dashboard/hour", needs: describeCluster},
 	{route: "GET /api/dashboard/node-traffic", needs: describeCluster},
 	{route: "GET /api/dashboard/rates"},

@@ -13,6 +13,7 @@ import { healthLink } from "./health.js";
 import { operations } from "./operations.js";
 import { transactions } from "./transactions.js";
 import { quotas } from "./quotas.js";
+import { clients } from "./clients.js";
 import { mirror, mirrors } from "./mirrors.js";
 import { schemas, subject } from "./schemas.js";
 import { finishLogin, loginPage, logOut } from "./login.js";
@@ -30,9 +31,9 @@ logins.addEventListener("needed", (e) => {
 const loginProblem = await finishLogin();
 await startSession();
 
-const clusterPages = { "": overview, nodes, node, partitions, operations, access, mirrors, mirror };
+const clusterPages = { "": overview, nodes, node, partitions, operations, clients, access, mirrors, mirror };
 const pages = { topics, topic, records, groups, group, queues, queue, transactions, schemas, subject, ...(!session.restricted && clusterPages), ...(mayOnCluster("describe-configs") && { quotas }) };
-const tabs = [["", "Overview", "1"], ["nodes", "Nodes", "2"], ["topics", "Topics", "3"], ["partitions", "Partitions", "4"], ["groups", "Groups", "5"], ["queues", "Queues", "q"],
+const tabs = [["", "Overview", "1"], ["nodes", "Nodes", "2"], ["topics", "Topics", "3"], ["partitions", "Partitions", "4"], ["groups", "Groups", "5"], ["queues", "Queues", "q"], ["clients", "Clients", "c"],
   ["operations", "Operations", "6"], ["access", "Access", "7"], ["quotas", "Quotas", "8"], ["transactions", "Transactions", "9"], ["mirrors", "Mirrors", "0"], ["schemas", "Schemas", "s"]].filter(([name]) => name in pages);
 const within = { node: "nodes", topic: "topics", records: "topics", group: "groups", queue: "queues", mirror: "mirrors", subject: "schemas" };
 

@@ -53,7 +53,7 @@ export const pairs = (lines) => lines.split(/\r?\n/).filter((l) => l.trim()).map
   return [l.slice(0, at).trim(), l.slice(at + 1).trim()];
 });
 
-const destructive = /^(Delete|Abort)/;
+const destructive = /^(Delete|Abort|Disconnect)/;
 
 // ask opens a dialog. submit gets its values and its button; the dialog closes unless that throws or returns true.
 export function ask(title, verb, content, submit) {
