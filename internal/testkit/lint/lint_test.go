@@ -53,7 +53,7 @@ var layers = [][]string{
 	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue", "internal/filekind"},
 	{"internal/progress", "internal/textio", "internal/mirror/report"},
 	{"internal/record", "internal/record/recordtest", "internal/lru", "internal/invariants", "internal/replica/partition/share", "internal/pki/publicca", "internal/suggest", "internal/units", "internal/metricset", "internal/budget", "internal/testkit/testregistry", "internal/testkit/expect", "internal/testkit/testkafka", "internal/testkit/testdns", "internal/testkit/testidp"},
-	{"internal/fair", "internal/jobs", "internal/trend", "internal/version", "internal/testkit/roundtrip"},
+	{"internal/fair", "internal/jobs", "internal/trend", "internal/version", "internal/testkit/roundtrip", "internal/testkit/inventory"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.
