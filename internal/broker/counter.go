@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 const (
@@ -157,7 +159,6 @@ func (c *Counter) countLed(ctx context.Context, queries []countQuery) []*int64 {
 	return results
 }
 
-// countOne returns the greatest count of the cut's limits, because each of them deletes from the log's start.
 func (c *Counter) countOne(ctx context.Context, q countQuery) (int64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
@@ -169,14 +170,31 @@ func (c *Counter) countOne(ctx context.Context, q countQuery) (int64, error) {
 	if q.Cut.Evicted {
 		return p.CountEvicted()
 	}
+	if reached, err := reaches(ctx, p, q.Cut); !reached {
+		return 0, err
+	}
+	return countCut(ctx, p, q.Cut)
+}
+
+// reaches reports whether a partition has the age or size from which a cut applies.
+func reaches(ctx context.Context, p *partition.Partition, cut losses.Cut) (bool, error) {
+	if cut.OnceMillis == 0 && cut.OnceBytes == 0 {
+		return true, nil
+	}
+	records, err := countCut(ctx, p, losses.Cut{Millis: cmp.Or(cut.OnceMillis, -1), Bytes: cmp.Or(cut.OnceBytes, -1)})
+	return records > 0 && err == nil, err
+}
+
+// countCut returns the greater count of the cut's limits, because each of them deletes from the log's start.
+func countCut(ctx context.Context, p *partition.Partition, cut losses.Cut) (int64, error) {
 	var old, excess int64
 	var oldErr, excessErr error
-	if q.Cut.Millis >= 0 {
-		millis := min(q.Cut.Millis, replica.Forever.Milliseconds())
+	if cut.Millis >= 0 {
+		millis := min(cut.Millis, replica.Forever.Milliseconds())
 		old, oldErr = p.CountOlder(ctx, time.Duration(millis)*time.Millisecond)
 	}
-	if q.Cut.Bytes >= 0 {
-		excess, excessErr = p.CountBeyond(q.Cut.Bytes)
+	if cut.Bytes >= 0 {
+		excess, excessErr = p.CountBeyond(cut.Bytes)
 	}
 	return max(old, excess), errors.Join(oldErr, excessErr)
 }

@@ -18,11 +18,12 @@ import (
 // A Kafka's topics inherit their retention from its brokers' own files, which no request lists as the cluster's
 // settings. An export writes what they inherit, or they would get raftsman's defaults and lose records.
 
-// retentionSettings are the settings of a topic that decide how long it keeps a record.
-var retentionSettings = []string{
-	"retention.ms", "retention.bytes", "cleanup.policy", "message.timestamp.type",
-	"delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-}
+// retentionSettings are the inherited settings of a topic that decide how long it keeps a record. The size of segments
+// is left to each cluster, whose disks it must suit.
+var retentionSettings = config.NamesOf(config.TopicRows(func(d *config.Def) bool {
+	decides := d.CanLose(config.LosesRecords) || d.CanLose(config.LosesTimestamps)
+	return decides && len(d.Synonyms) > 0 && d.Name != "segment.bytes"
+}))
 
 // retentionSynonyms returns the broker settings for how long records and offsets are kept. The names in each list
 // mean the same: the first has precedence, and is in the unit of the others' scale.

@@ -86,17 +86,15 @@ func (c Change) unchecked() (v Verdict) {
 	return v
 }
 
+// mayDelete reports whether a topic's or broker's setting can delete records or offsets by getting a value, or by
+// losing its own.
 func mayDelete(name string, value *string) bool {
-	if setting, inherited := config.DefaultFor(name); inherited {
-		name = setting
+	def, known := config.Topic(name)
+	if !known {
+		def, known = config.Broker(name)
 	}
-	switch name {
-	case "retention.ms", "retention.bytes":
-		return value == nil || *value != "-1"
-	case config.RemoteStorage:
-		return value == nil || !config.Bool(*value)
-	case "cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", config.OffsetsRetention:
-		return true
-	}
-	return false
+	return known && slices.ContainsFunc(def.Loses(), func(r config.Risk) bool {
+		deletes := r.Kind == Records || r.Kind == Offsets
+		return deletes && (value == nil || r.When.Reaches(*value))
+	})
 }

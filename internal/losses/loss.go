@@ -10,21 +10,18 @@ import (
 )
 
 // Kind says what is lost.
-type Kind string
+type Kind = config.LossKind
 
-// The values of Kind.
+// Some values of Kind.
 const (
-	Records     Kind = "records"
-	Offsets     Kind = "group_offsets"
-	Jobs        Kind = "jobs"
-	DeadLetters Kind = "dead_letters"
-	Copies      Kind = "copies"
-	Protection  Kind = "protection"
-	Access      Kind = "access"
+	Records     = config.LosesRecords
+	Offsets     = config.LosesOffsets
+	Jobs        = config.LosesJobs
+	DeadLetters = config.LosesDeadLetters
+	Copies      = config.LosesCopies
+	Protection  = config.LosesProtection
+	Access      = config.LosesAccess
 )
-
-// Destroys reports whether data is deleted or skipped. The other kinds can be undone.
-func (k Kind) Destroys() bool { return k == Records || k == Offsets || k == Jobs || k == DeadLetters }
 
 // Resource is the type of what has a loss.
 type Resource string
@@ -41,6 +38,9 @@ type Cut struct {
 	Millis  int64 `json:"ms"`                // those that have reached this age; 0 is all of them
 	Bytes   int64 `json:"bytes"`             // and those that do not fit into this size
 	Evicted bool  `json:"evicted,omitempty"` // instead, those that are only in tiered storage
+	// It selects nothing of a partition that has not reached this age or size. They do not apply if they are 0.
+	OnceMillis int64 `json:"once_ms,omitempty"`
+	OnceBytes  int64 `json:"once_bytes,omitempty"`
 }
 
 // AllRecords leaves nothing.
@@ -66,6 +66,8 @@ type Loss struct {
 	To      string `json:"to,omitempty"`
 	// Cut has the records at stake, or for Offsets the commits.
 	Cut Cut `json:"-"`
+	// Compacts says that compaction removes the records. Unlike retention, it also acts on a mirror's copies.
+	Compacts bool `json:"-"`
 	// Protected says that the records are those of a topic that is protected before or after the change.
 	Protected bool `json:"protected,omitempty"`
 
@@ -77,6 +79,9 @@ type Loss struct {
 	// Hidden says that Name and Count were removed, because the caller may not describe the resource.
 	Hidden bool `json:"hidden,omitempty"`
 }
+
+// AtOnce reports whether a mirror's copy loses the records without a promotion.
+func (l Loss) AtOnce() bool { return l.Compacts || l.Cut.Evicted }
 
 func lostAccess(principal string, ops []auth.Operation, r auth.Resource) Loss {
 	names := make([]string, len(ops))
@@ -129,6 +134,7 @@ func describe(all []Loss, maxNames int) (lines []string) {
 		alike.Name = ""
 		alike.Count = Count{}
 		alike.Cut = Cut{}
+		alike.Compacts = false
 		sum, seen := sums[alike]
 		if !seen {
 			distinct = append(distinct, alike)

@@ -36,7 +36,7 @@ func (s *Service) failbackLoss(ctx context.Context, client *kgo.Client, v *clust
 	for _, l := range losses.Between(before, after) {
 		if l.Kind.Destroys() && config.Mirrored(l.Setting) {
 			e := lostBy(l)
-			e.Lasting, e.Message = deleted[l.Name] > 0 || compacts(l), "at the former primary, "+e.Message
+			e.Lasting, e.Message = deleted[l.Name] > 0 || l.Compacts, "at the former primary, "+e.Message
 			e.Protected = l.Protected
 			all = append(all, e)
 		}

@@ -163,8 +163,7 @@ func (s *Service) overridesLoss(ctx context.Context, v *cluster.View, name strin
 		after.Topics[topic], _ = p.settings(here, standIn(topic, here))
 	}
 	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool {
-		atOnce := compacts(l) || l.Cut.Evicted
-		return !atOnce && !next.Promote.Selects(l.Name)
+		return !l.AtOnce() && !next.Promote.Selects(l.Name)
 	})
 	s.opts.Broker.CountLosses(ctx, found)
 	var lost report.Loss

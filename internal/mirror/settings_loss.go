@@ -78,7 +78,7 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 		if l.Setting == "retention.bytes" {
 			e.Above = config.Number(l.To)
 		}
-		if l.Kind == losses.Records && !compacts(l) {
+		if l.Kind == losses.Records && !l.Compacts {
 			e.Cut = &l.Cut
 		}
 		all = append(all, e)
@@ -182,19 +182,13 @@ func lostBy(l losses.Loss) report.Lost {
 	return e
 }
 
-// compacts reports whether compaction causes a topic's loss. Unlike retention, it does not wait for a promotion.
-func compacts(l losses.Loss) bool {
-	return l.Setting == "delete.retention.ms" || l.Setting == "min.compaction.lag.ms" ||
-		l.Setting == "cleanup.policy" && slices.Contains(config.Items(l.To), "compact") && !slices.Contains(config.Items(l.From), "compact")
-}
-
 func (p planner) remedy(l losses.Loss) string {
 	switch _, overridden := p.mirror.Config[l.Setting]; {
 	case l.Of == losses.Group:
 		return fmt.Sprintf("raftsman group config unset %s %s", l.Name, l.Setting)
 	case l.Of == losses.Cluster:
 		return fmt.Sprintf("raftsman cluster config set %s=%s", l.Setting, l.From)
-	case overridden && compacts(l):
+	case overridden && l.Compacts:
 		return fmt.Sprintf("raftsman mirror set %s --unset %s; compaction has already begun, so while the source works, also delete the topic here to copy it again", p.name, l.Setting)
 	case overridden:
 		return fmt.Sprintf("raftsman mirror set %s --unset %s", p.name, l.Setting)

@@ -90,9 +90,13 @@ func (r *Manager) SettingCurrent(name string) bool {
 	return v.Source == cluster.SourceEtcd && !invalid && !r.lacksSettings(v) && !r.settingsAge.stalled()
 }
 
+var delayCompaction = config.NamesOf(config.TopicRows(func(d *config.Def) bool {
+	return slices.ContainsFunc(d.Risks, func(r config.Risk) bool { return r.If == config.Compacted && !r.Sooner })
+}))
+
 // compactionInvalid reports whether a setting that delays a topic's compaction has an invalid value.
 func (r *Manager) compactionInvalid(v *cluster.View, t cluster.Topic) bool {
-	return v.Level.Level >= featurelevel.Evidence && slices.ContainsFunc([]string{"min.compaction.lag.ms", "delete.retention.ms"}, func(name string) bool {
+	return v.Level.Level >= featurelevel.Evidence && slices.ContainsFunc(delayCompaction, func(name string) bool {
 		if value, own := t.Config[name]; own {
 			d, _ := config.Topic(name)
 			return d.Check(value) != nil

@@ -31,7 +31,7 @@ func (g Groups) static(set func(name, value string)) {
 		if d < 0 {
 			d = replica.Forever
 		}
-		number(name, int64((d+unit-1)/unit))
+		number(name, int64((d-1)/unit)+1) // adding to d would overflow
 	}
 	in("group.min.session.timeout.ms", m.MinSessionTimeout, time.Millisecond)
 	in("group.max.session.timeout.ms", m.MaxSessionTimeout, time.Millisecond)

@@ -22,15 +22,11 @@ func TestTables(t *testing.T) {
 			}
 		}
 	}
-	for topic, list := range synonyms {
-		d, ok := Topic(topic)
-		if !ok {
-			t.Fatalf("%s has synonyms and is unknown", topic)
-		}
-		last := list[len(list)-1]
+	for _, d := range TopicRows(func(d *Def) bool { return len(d.Synonyms) > 0 }) {
+		last := d.Synonyms[len(d.Synonyms)-1]
 		b, ok := Broker(last.Name)
 		if !ok || scale(b.Default, last.Scale) != d.Default {
-			t.Errorf("%s is %s, %s is %s", topic, d.Default, last.Name, b.Default)
+			t.Errorf("%s is %s, %s is %s", d.Name, d.Default, last.Name, b.Default)
 		}
 	}
 	// Kafka 4's list, as clients and tools have it.

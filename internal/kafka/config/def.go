@@ -25,7 +25,9 @@ func (t Type) String() string {
 	return [...]string{"?", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST"}[t]
 }
 
-// Def describes one configuration.
+// Def is the row of one configuration. Whatever treats settings alike reads these rows, and keeps no list of names.
+// A test refuses a row that leaves Synonyms, Mirror or Risks undecided. One that is Inert or ReadOnly is neither
+// mirrored nor loses anything, and a broker's has no Synonyms.
 type Def struct {
 	Name    string
 	Type    Type
@@ -42,6 +44,15 @@ type Def struct {
 	// Level is the feature level from which it can be set. Below it, some node may ignore it.
 	Level int
 
+	// Synonyms are the broker configurations that the default comes from. The first that is set counts.
+	Synonyms []Synonym
+	Mirror   Mirroring
+	// Risks say what a change loses. They are losesNothing if it loses nothing.
+	Risks []Risk
+	// Decides names the topic or group configuration whose value in effect this one sets or bounds. It replaces
+	// Risks, because the loss is found and reported as that one's.
+	Decides string
+
 	valid  func(string) error  // after the type's own check
 	refuse func(string) string // why a value that Kafka knows is refused here
 }
@@ -51,6 +62,18 @@ type Def struct {
 type Synonym struct {
 	Name  string
 	Scale int64
+}
+
+// noDefault is Def.Synonyms for a setting that brokers have no default for.
+var noDefault = []Synonym{}
+
+// from returns synonyms. Those that count minutes or hours stand for milliseconds.
+func from(names ...string) (all []Synonym) {
+	for _, name := range names {
+		_, step := unitOf(name)
+		all = append(all, Synonym{Name: name, Scale: max(step.Milliseconds(), 1)})
+	}
+	return all
 }
 
 // Check refuses a value. The error has Kafka's words.
@@ -107,7 +130,12 @@ func BrokerNames() []string { return brokerNames }
 
 // Synonyms are the broker configurations that a topic configuration's default
 // comes from, the first that is set before the others.
-func Synonyms(topic string) []Synonym { return synonyms[topic] }
+func Synonyms(topic string) []Synonym {
+	if d, known := topicDefs[topic]; known {
+		return d.Synonyms
+	}
+	return nil
+}
 
 var (
 	topicDefs   = index(topicTable)
@@ -128,16 +156,15 @@ func index(table []Def) map[string]*Def {
 func derived() []Def {
 	var defs []Def
 	for _, topic := range topicNames {
-		t, list := topicDefs[topic], synonyms[topic]
-		for i, s := range list {
-			d := *t
-			d.Name = s.Name
+		t := topicDefs[topic]
+		for i, s := range t.Synonyms {
+			d := t.asDefault(s)
 			d.Doc = "Default of topics' " + topic + "."
 			if s.Scale > 1 {
 				d.Type = Int
 				d.Doc = fmt.Sprintf("Default of topics' %s, in units of %d ms.", topic, s.Scale)
 			}
-			d.Unset = i < len(list)-1
+			d.Unset = i < len(t.Synonyms)-1
 			if !d.Unset {
 				d.Default = unscale(t.Default, s.Scale)
 			}
@@ -145,4 +172,14 @@ func derived() []Def {
 		}
 	}
 	return defs
+}
+
+// asDefault returns the row of one of the synonyms. A mirror copies the values in effect, and not their defaults.
+func (d Def) asDefault(s Synonym) Def {
+	d.Decides = d.Name
+	d.Name = s.Name
+	d.Synonyms = nil
+	d.Mirror = Local
+	d.Risks = nil
+	return d
 }

@@ -40,13 +40,13 @@ func TestDocumented(t *testing.T) {
 
 // settingsSection has a table of the settings that have an effect, and a list of the others.
 func settingsSection(title, column string, names []string, defs map[string]*Def, cell func(*Def) string) string {
-	text := fmt.Sprintf("\n## %s\n\n| Setting | Default | Meaning | %s |\n|---|---|---|---|\n", title, column)
+	text := fmt.Sprintf("\n## %s\n\n| Setting | Default | Meaning | %s | Mirrored | A change loses |\n|---|---|---|---|---|---|\n", title, column)
 	var reasons []string
 	inert := map[string][]string{}
 	for _, name := range names {
 		d := defs[name]
 		if d.Inert == "" {
-			text += fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, shownDefault(d), d.Doc, cell(d))
+			text += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", name, shownDefault(d), d.Doc, cell(d), cmp.Or(d.Mirror, Local), shownRisks(d))
 			continue
 		}
 		if inert[d.Inert] == nil {
@@ -59,6 +59,24 @@ func settingsSection(title, column string, names []string, defs map[string]*Def,
 		text += fmt.Sprintf("- `%s`, because %s.\n", strings.Join(inert[reason], "`, `"), reason)
 	}
 	return text
+}
+
+func shownRisks(d *Def) string {
+	if len(d.Loses()) == 0 {
+		return "Nothing"
+	}
+	if d.Decides != "" {
+		return "As `" + d.Decides + "`"
+	}
+	var parts []string
+	for _, r := range d.Risks {
+		part := fmt.Sprintf("**%s**: %s", strings.ReplaceAll(string(r.Kind), "_", " "), r.When)
+		if r.If != "" {
+			part += ", if " + string(r.If)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, "; ")
 }
 
 func shownDefault(d *Def) string {

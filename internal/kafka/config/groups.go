@@ -3,6 +3,7 @@ package config
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -24,30 +25,43 @@ const inertAssignment = "assignments are computed at once, for all changes since
 var groupDefs = index(slices.Concat(consumerGroupTable, shareMemberTable, shareDeliveryTable))
 
 var consumerGroupTable = []Def{
-	{Name: "consumer.assignment.interval.ms", Type: Int, Default: "0", valid: atLeast(0), Inert: inertAssignment, Doc: "The least time between two assignments."},
-	{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "false", Inert: inertAssignment, Doc: "Whether another thread computes assignments."},
-	{Name: GroupHeartbeatInterval, Type: Int, Default: "5000", valid: atLeast(1), Doc: "How often the members of a KIP-848 group send heartbeats."},
-	{Name: GroupSessionTimeout, Type: Int, Default: "45000", valid: atLeast(1), Doc: "How long a member of a KIP-848 group may be silent."},
+	{Name: "consumer.assignment.interval.ms", Type: Int, Default: "0", valid: atLeast(0), Inert: inertAssignment,
+		Synonyms: from("group.consumer.assignment.interval.ms"),
+		Doc:      "The least time between two assignments."},
+	{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "false", Inert: inertAssignment,
+		Synonyms: from("group.consumer.assignor.offload.enable"),
+		Doc:      "Whether another thread computes assignments."},
+	{Name: GroupHeartbeatInterval, Type: Int, Default: "5000", valid: atLeast(1),
+		Synonyms: from("group.consumer.heartbeat.interval.ms"), Mirror: Local, Risks: losesNothing,
+		Doc: "How often the members of a KIP-848 group send heartbeats."},
+	{Name: GroupSessionTimeout, Type: Int, Default: "45000", valid: atLeast(1),
+		Synonyms: from("group.consumer.session.timeout.ms"), Mirror: Local, Risks: losesNothing,
+		Doc: "How long a member of a KIP-848 group may be silent."},
 }
 
 // consumerTable is what brokers have for KIP-848 groups.
 var consumerTable = append(groupDefaults(consumerGroupTable), []Def{
-	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", valid: assignors, Doc: "The assignors that members may ask for. The first is the default."},
-	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", valid: atLeast(1), Doc: "The longest heartbeat interval of a KIP-848 group."},
-	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", valid: atLeast(1), Doc: "The longest session timeout of a KIP-848 group."},
-	{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", valid: atLeast(1), Doc: "Members that a KIP-848 group may have."},
-	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", valid: migrationPolicy,
+	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", valid: assignors, Mirror: Local, Risks: losesNothing,
+		Doc: "The assignors that members may ask for. The first is the default."},
+	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", valid: atLeast(1), Mirror: Local, Risks: losesNothing,
+		Doc: "The longest heartbeat interval of a KIP-848 group."},
+	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", valid: atLeast(1), Mirror: Local, Risks: losesNothing,
+		Doc: "The longest session timeout of a KIP-848 group."},
+	{Name: "group.consumer.max.size", Type: Int, Default: "2147483647", valid: atLeast(1), Mirror: Local, Risks: losesNothing,
+		Doc: "Members that a KIP-848 group may have."},
+	{Name: "group.consumer.migration.policy", Type: String, Default: "bidirectional", valid: migrationPolicy, Mirror: Local, Risks: losesNothing,
 		Doc: "Which groups with members are converted between the protocols: bidirectional, upgrade, downgrade or disabled."},
-	{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", valid: atLeast(1), Doc: "The shortest heartbeat interval of a KIP-848 group."},
-	{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", valid: atLeast(1), Doc: "The shortest session timeout of a KIP-848 group."},
-	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", valid: atLeast(10_000),
+	{Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", valid: atLeast(1), Mirror: Local, Risks: losesNothing,
+		Doc: "The shortest heartbeat interval of a KIP-848 group."},
+	{Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", valid: atLeast(1), Mirror: Local, Risks: losesNothing,
+		Doc: "The shortest session timeout of a KIP-848 group."},
+	{Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", valid: atLeast(10_000), Mirror: Local, Risks: losesNothing,
 		Doc: "How often regular expressions are resolved while topics and ACLs stay the same."},
 }...)
 
 func groupDefaults(table []Def) (defs []Def) {
 	for _, d := range table {
-		defs = append(defs, d)
-		defs[len(defs)-1].Name = "group." + d.Name
+		defs = append(defs, d.asDefault(d.Synonyms[0]))
 	}
 	return defs
 }
@@ -78,7 +92,7 @@ func (b Brokers) Group(set map[string]string, name string) Entry {
 	if v, own := set[name]; own && e.Def.Check(v) == nil {
 		e.Synonyms = []Value{{name, v, DynamicGroup}}
 	}
-	if e.Synonyms = b.synonymValues(e.Synonyms, "group."+name); len(e.Synonyms) > 0 {
+	if e.Synonyms = b.synonymValues(e.Synonyms, names(e.Def.Synonyms)...); len(e.Synonyms) > 0 {
 		e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
 	}
 	return e
@@ -93,6 +107,18 @@ func (b Brokers) GroupTiming(set map[string]string) (session, interval int64) {
 func (b Brokers) bounded(set map[string]string, name string) int64 {
 	low, high := b.boundsOf(name)
 	return max(min(number(b.Group(set, name).Value), number(high.Value)), number(low.Value))
+}
+
+// GroupValue returns the value that a group acts by, which is within the brokers' bounds. An invalid dead-letter
+// topic counts: see ShareSettings.
+func (b Brokers) GroupValue(set map[string]string, name string) string {
+	if name == DeadLetterTopic {
+		return strings.TrimSpace(set[name])
+	}
+	if low, _ := b.boundsOf(name); low.Def != nil {
+		return strconv.FormatInt(b.bounded(set, name), 10)
+	}
+	return strings.TrimSpace(b.Group(set, name).Value)
 }
 
 func (b Brokers) timing(set map[string]string, sessionName, intervalName string) (session, interval int64) {

@@ -151,9 +151,9 @@ var families = func() map[string][]string {
 	for name := range brokerDefs {
 		all[name] = []string{name}
 	}
-	for _, list := range synonyms {
-		for i, s := range list {
-			all[s.Name] = names(list[i:])
+	for _, d := range topicDefs {
+		for i, s := range d.Synonyms {
+			all[s.Name] = names(d.Synonyms[i:])
 		}
 	}
 	return all
@@ -161,9 +161,9 @@ var families = func() map[string][]string {
 
 // synonymNames are the names of synonyms, by topic configuration.
 var synonymNames = func() map[string][]string {
-	all := make(map[string][]string, len(synonyms))
-	for topic, list := range synonyms {
-		all[topic] = names(list)
+	all := make(map[string][]string, len(topicDefs))
+	for topic, d := range topicDefs {
+		all[topic] = names(d.Synonyms)
 	}
 	return all
 }()
@@ -209,7 +209,7 @@ func (b Brokers) Topic(set map[string]string, name string) (e Entry, ok bool) {
 	}
 	first := e.Synonyms[0]
 	e.Value, e.Source = first.Value, first.Source
-	for _, s := range synonyms[name] {
+	for _, s := range d.Synonyms {
 		if s.Name == first.Name && first.Source != DynamicTopic {
 			e.Value = scale(first.Value, s.Scale)
 		}

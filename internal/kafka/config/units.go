@@ -33,7 +33,7 @@ func Plain(name, value string) (string, error) {
 		return value, nil
 	}
 	if strings.Contains(name, "retention.") && (strings.EqualFold(typed, "forever") || strings.EqualFold(typed, "unlimited")) {
-		return "-1", nil
+		return endless(name), nil
 	}
 	n, err := units.ParseSize(typed)
 	if !bytes {
@@ -46,6 +46,14 @@ func Plain(name, value string) (string, error) {
 		return value, invalid("Invalid value %s for configuration %s: %s", value, name, err)
 	}
 	return strconv.FormatInt(n, 10), nil
+}
+
+// endless returns the value of a retention that keeps everything. Kafka allows no negative one for offsets.
+func endless(name string) string {
+	if name == OffsetsRetention {
+		return strconv.Itoa(math.MaxInt32)
+	}
+	return "-1"
 }
 
 func steps(text string, step time.Duration) (int64, error) {
@@ -66,7 +74,7 @@ func WithUnit(name, value string) string {
 	switch n := number(value); {
 	case n == -1 && strings.Contains(name, "retention.") && bytes:
 		return "unlimited"
-	case n == -1 && strings.Contains(name, "retention."):
+	case n == number(endless(name)) && strings.Contains(name, "retention."):
 		return "forever"
 	case n <= 0:
 	case bytes && units.FormatSize(n) != strconv.FormatInt(n, 10):

@@ -189,8 +189,5 @@ func (f *Follower) ShareSettings() map[string]map[string]string {
 	return all
 }
 
-// shareNames are the settings that have an effect on share groups.
-var shareNames = slices.DeleteFunc(config.GroupNames(), func(name string) bool {
-	def, _ := config.Group(name)
-	return def.Inert != "" || !config.ForShares(name)
-})
+// shareNames are the group settings that a mirror copies.
+var shareNames = config.NamesOf(config.GroupRows(func(d *config.Def) bool { return d.Mirror == config.Copied }))

@@ -20,6 +20,8 @@ const (
 	refusalPause = 10 * time.Minute
 )
 
+var compared = config.NamesOf(config.BrokerRows(func(d *config.Def) bool { return d.Mirror == config.Compared }))
+
 // Brokers remembers the source's broker settings that protect data. It is not safe for concurrent use.
 type Brokers struct {
 	Values    map[string]string // the last known ones; it is replaced, and never changed
@@ -34,7 +36,7 @@ func (b *Brokers) Read(ctx context.Context, client *kgo.Client, c Cluster) {
 	ctx, cancel := dial.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	broker := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeBroker, Name: c.broker}
-	entries, err := broker.Describe(ctx, client, []string{config.OffsetsRetention, config.DeleteTopicEnable})
+	entries, err := broker.Describe(ctx, client, compared)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		b.refusedAt = time.Now()
 	}
