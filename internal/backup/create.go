@@ -120,8 +120,13 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if err := c.conclude(ctx, &m); err != nil {
 		return m, err
 	}
-	err = c.commit(ctx, &m, planned)
-	return m, err
+	if err := c.commit(ctx, &m, planned); err != nil {
+		return m, err
+	}
+	if err := c.repairEarlier(ctx, &m, known); err != nil {
+		c.opts.Note(fmt.Sprintf("backup %s is complete, but could not repair the earlier ones: %v", m.ID, err))
+	}
+	return m, nil
 }
 
 // announce takes the backup's lock, and reports whether that was possible.
@@ -146,7 +151,7 @@ type creator struct {
 	overdue bool              // the plan was resumed after maxPlanAge
 	lock    *lock
 	locks   lockWatch
-	// findings are those from before the plan.
+	// findings are those from before the plan, and its own.
 	findings *findings
 	// replaced is the id of the outdated plan before this one, and replacedParts are its parts.
 	replaced      string
@@ -172,7 +177,7 @@ func everCompacted(ctx context.Context, place Place, known []Listed) (map[string
 	return ids, nil
 }
 
-// lookBack finds the last complete backup of the cluster.
+// lookBack finds the last complete backup of the cluster, and records the files that it has lost.
 func (c *creator) lookBack(ctx context.Context, known []Listed, cluster string) error {
 	for _, l := range slices.Backward(known) {
 		if !l.Complete || l.Err != nil {
@@ -189,7 +194,7 @@ func (c *creator) lookBack(ctx context.Context, known []Listed, cluster string) 
 		}
 		if m.ClusterID == cluster {
 			c.last = &m
-			return nil
+			return c.findings.check(ctx, c.last)
 		}
 	}
 	return nil

@@ -194,19 +194,14 @@ func (w *partWriter) read(ctx context.Context, name string, from, next int64) (*
 	if !ok || first < from || first > next || w.stored[name] > maxObject {
 		return nil, nil
 	}
-	data, err := w.place.Get(ctx, name, maxObject)
-	if errors.As(err, new(*DamageError)) {
-		delete(w.stored, name)
-		return nil, nil
-	}
+	data, err := getNamed(ctx, w.place, name, sha256, maxObject)
 	if err != nil {
-		return nil, err
+		delete(w.stored, name) // if it is needed it is written anew
+		return nil, unlessDamage(w.findings.update(ctx, name, err))
 	}
 	o, err := describe(data)
-	if err != nil || o.SHA256 != sha256 || o.First != first || o.Next <= next || o.Next > w.part.End {
-		if err != nil || o.SHA256 != sha256 {
-			delete(w.stored, name) // if it is needed it is written anew
-		}
+	usable := err == nil && o.First == first && o.Next > next && o.Next <= w.part.End
+	if !usable {
 		return nil, nil
 	}
 	return &o, nil

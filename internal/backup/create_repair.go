@@ -50,11 +50,18 @@ func (w *partWriter) copyAgain(ctx context.Context, o Object) (*Object, error) {
 	if fresh.SHA256 != o.SHA256 && (o.First >= w.part.Start || fresh.Last != o.Last) {
 		return nil, nil
 	}
-	if err := w.put(ctx, fresh, data); err != nil {
+	if err := w.replace(ctx, fresh, data); err != nil {
 		return nil, err
 	}
-	w.opts.Note(fmt.Sprintf("%s/%d offsets %d to %d were corrupt in the backup, and were copied again", w.topic.Name, w.part.Partition, fresh.First, fresh.Next-1))
 	return &fresh, nil
+}
+
+func (w *partWriter) replace(ctx context.Context, o Object, data []byte) error {
+	if err := w.put(ctx, o, data); err != nil {
+		return err
+	}
+	w.opts.Note(fmt.Sprintf("%s/%d offsets %d to %d were corrupt in the backup, and were copied again", w.topic.Name, w.part.Partition, o.First, o.Next-1))
+	return nil
 }
 
 // readRange returns the cluster's batches from an offset to an object's end, or nil if it lacks some or

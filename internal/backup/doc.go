@@ -66,9 +66,11 @@
 //
 // # Corruption
 //
-// Create trusts an object for its name and length, unless Verify or Restore has left a finding about it
-// (findings.go). Then it copies the same batches again (create_repair.go). Whoever writes the file or
-// verifies it withdraws the finding. Only a finding's name and length are read, and it has no directory,
+// Create trusts an object for its name and length, unless there is a finding about it (findings.go). Whoever
+// reads a corrupt file leaves one. Describe also compares all backups with a listing, and Create the last one
+// (findings_check.go). Create copies the same batches again, for the new backup (create_repair.go) and then for the
+// others (create_repair_earlier.go). Whoever writes the file or verifies it withdraws the finding.
+// Only a finding's name and length are read, and it has no directory,
 // so one that root has written cannot lock the owner out. Older releases ignore it.
 //
 // # Pruning

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -33,13 +33,18 @@ type findings struct {
 	note  func(string)
 	// listed has the length of each finding by its subject's name. It does not change.
 	listed map[string]int64
-	intact sync.Map // the names of the listed files that this command has since read or written
+	// changed says by name whether a file is corrupt, if this command has found that or withdrawn it. It counts
+	// even where the place has refused the change.
+	changed sync.Map
 
 	mu       sync.Mutex
 	readOnly bool // a finding could not be written
 }
 
 func listFindings(ctx context.Context, place Place, note func(string)) (*findings, error) {
+	if note == nil {
+		note = func(string) {}
+	}
 	f := &findings{place: place, note: note, listed: make(map[string]int64)}
 	err := place.List(ctx, "backups/", func(name string, bytes int64) error {
 		if subject, ok := parseFinding(name); ok {
@@ -55,12 +60,31 @@ func listFindings(ctx context.Context, place Place, note func(string)) (*finding
 
 // corrupt reports whether a file is known to be corrupt or missing.
 func (f *findings) corrupt(name string) bool {
-	return f.listed[name] > 0 && !f.isIntact(name)
+	if corrupt, changed := f.changed.Load(name); changed {
+		return corrupt == true
+	}
+	return f.listed[name] > 0
 }
 
+// isIntact reports whether this command has withdrawn a finding.
 func (f *findings) isIntact(name string) bool {
-	_, intact := f.intact.Load(name)
-	return intact
+	corrupt, _ := f.changed.Load(name)
+	return corrupt == false
+}
+
+// affectedPartitions returns the partKey of each partition with a corrupt file in any backup.
+func (f *findings) affectedPartitions() map[string]bool {
+	names := slices.Collect(maps.Keys(f.listed))
+	for name := range f.changed.Range {
+		names = append(names, name.(string))
+	}
+	affected := make(map[string]bool)
+	for _, name := range names {
+		if f.corrupt(name) {
+			affected[parseFile(name, 0).partKey()] = true
+		}
+	}
+	return affected
 }
 
 // update records the result of reading or writing a whole file, and returns err. Only a *DamageError is
@@ -77,7 +101,9 @@ func (f *findings) update(ctx context.Context, name string, err error) error {
 func (f *findings) record(ctx context.Context, name string, damage *DamageError) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.readOnly || f.corrupt(name) {
+	known := f.corrupt(name)
+	f.changed.Store(name, true)
+	if f.readOnly || known {
 		return
 	}
 	// Another partition's error cancels ctx, and a store that only reads may never respond to a write.
@@ -90,7 +116,7 @@ func (f *findings) record(ctx context.Context, name string, damage *DamageError)
 }
 
 func (f *findings) withdraw(ctx context.Context, name string) {
-	f.intact.Store(name, true)
+	f.changed.Store(name, false)
 	ctx, cancel := context.WithTimeout(ctx, lockValidity)
 	defer cancel()
 	if f.place.Delete(ctx, findingName(name)) == nil {
@@ -113,12 +139,7 @@ func (f *findings) inPart(p *Part) (all []Gap) {
 
 // mark sets Manifest.Corrupt of complete backups. It reads only the parts of partitions with a finding.
 func (f *findings) mark(ctx context.Context, backups ...*Manifest) error {
-	affected := make(map[string]bool) // by dataPrefix
-	for name := range f.listed {
-		if f.corrupt(name) {
-			affected[path.Dir(name)+"/"] = true
-		}
-	}
+	affected := f.affectedPartitions()
 	if len(affected) == 0 {
 		return nil
 	}
@@ -126,7 +147,7 @@ func (f *findings) mark(ctx context.Context, backups ...*Manifest) error {
 		for _, t := range m.Topics {
 			for i, p := range t.Partitions {
 				index := int32(i)
-				if !affected[dataPrefix(t.ID, index)] && !f.corrupt(partFileName(m.ID, t.ID, index, p.Part)) {
+				if !affected[partKey(t.ID, index)] {
 					continue
 				}
 				switch part, err := readSummed(ctx, f.place, m.ID, t, index); {
@@ -143,10 +164,14 @@ func (f *findings) mark(ctx context.Context, backups ...*Manifest) error {
 	})
 }
 
-// MarkCorrupt sets Manifest.Corrupt of backups in a place, from what earlier commands have found.
+// MarkCorrupt sets Manifest.Corrupt of backups in a place, from what earlier commands have found, and from the
+// files that are missing or have the wrong length. It records those if it may write there.
 func MarkCorrupt(ctx context.Context, place Place, backups ...*Manifest) error {
 	f, err := listFindings(ctx, place, nil)
 	if err != nil {
+		return err
+	}
+	if err := f.check(ctx, backups...); err != nil {
 		return err
 	}
 	return f.mark(ctx, backups...)

@@ -67,6 +67,13 @@ func knownCorrupt(t *testing.T, place Place) string {
 	return fmt.Sprint(ranges)
 }
 
+func isRecorded(t *testing.T, place Place, name string) bool {
+	t.Helper()
+	f, err := listFindings(t.Context(), place, nil)
+	noError(t, err)
+	return f.corrupt(name)
+}
+
 func TestBackupRepairsWhatWasFound(t *testing.T) {
 	t.Parallel()
 	ctx, c := t.Context(), testcluster.Start(t, 1, nil)
@@ -74,20 +81,24 @@ func TestBackupRepairsWhatWasFound(t *testing.T) {
 	// Each case has objects of offsets 0 to 2, 3 to 4, and 5 to 7, in two backups. The second is corrupt.
 	for topic, tc := range map[string]struct {
 		encrypted, missing, byRestore, noDeletes, during, compacted bool
+		emptied, unnoticed                                          bool
 		trim                                                        int64
 		puts                                                        int
 		unrepaired                                                  string
 	}{
-		"plain":        {puts: 1},
-		"encrypted":    {encrypted: true, puts: 1},
-		"missing":      {missing: true, puts: 1},
-		"by-restore":   {byRestore: true, puts: 1},
-		"no-deletes":   {noDeletes: true, puts: 1},
-		"during":       {during: true, puts: 1},
-		"compacted":    {compacted: true, puts: 1},
-		"trimmed":      {trim: 3, puts: 1},
-		"half-expired": {trim: 4, puts: 1, unrepaired: "{half-expired 0 3 4}"},
-		"expired":      {trim: 6, unrepaired: "{expired 0 3 5}"},
+		"plain":          {puts: 1},
+		"encrypted":      {encrypted: true, puts: 1},
+		"missing":        {missing: true, puts: 1},
+		"emptied":        {emptied: true, unnoticed: true, puts: 1},
+		"unnoticed":      {missing: true, unnoticed: true, encrypted: true, puts: 1},
+		"lost-unnoticed": {emptied: true, unnoticed: true, trim: 6, unrepaired: "{lost-unnoticed 0 3 5}"},
+		"by-restore":     {byRestore: true, puts: 1},
+		"no-deletes":     {noDeletes: true, puts: 1},
+		"during":         {during: true, puts: 1},
+		"compacted":      {compacted: true, puts: 1},
+		"trimmed":        {trim: 3, puts: 1},
+		"half-expired":   {trim: 4, puts: 1, unrepaired: "{half-expired 0 3 4}"},
+		"expired":        {trim: 6, unrepaired: "{expired 0 3 5}"},
 	} {
 		t.Run(topic, func(t *testing.T) {
 			var place Place = tempPlace(t)
@@ -112,9 +123,12 @@ func TestBackupRepairsWhatWasFound(t *testing.T) {
 			part, err := readSummed(ctx, place, m.ID, m.Topics[0], 0)
 			noError(t, err)
 			name := objectName(part.TopicID, 0, part.Objects[1])
-			if tc.missing {
+			switch {
+			case tc.missing:
 				noError(t, place.Delete(ctx, name))
-			} else {
+			case tc.emptied:
+				noError(t, place.Put(ctx, name, nil))
+			default:
 				flip(t, place, name)
 			}
 			restore := func(as string) error {
@@ -124,6 +138,7 @@ func TestBackupRepairsWhatWasFound(t *testing.T) {
 			counted := &watched{Place: place}
 			var to Place = counted
 			switch {
+			case tc.unnoticed:
 			case tc.byRestore:
 				wantError(t, restore("-failed"), "corrupt")
 			case tc.during:
@@ -132,7 +147,7 @@ func TestBackupRepairsWhatWasFound(t *testing.T) {
 				expect.That(verifyNewest(t, place)).Is(t, 1, "", nil)
 			}
 			both := fmt.Sprintf("[[{%s 0 3 5}] [{%[1]s 0 3 5}]", topic)
-			if !tc.during && !tc.compacted {
+			if !tc.during && !tc.compacted && !tc.unnoticed {
 				expect.That(knownCorrupt(t, place)).Is(t, both+"]")
 			}
 			if tc.noDeletes {
@@ -160,6 +175,59 @@ func TestBackupRepairsWhatWasFound(t *testing.T) {
 	}
 }
 
+// The newest backup does not use the lost files of the first.
+func TestBackupRepairsEarlierBackups(t *testing.T) {
+	t.Parallel()
+	ctx, c, place := t.Context(), testcluster.Start(t, 1, nil), tempPlace(t)
+	client := c.Client()
+	opts := CreateOptions{NoGroups: true, Now: ticking()}
+	backUp := func(topics ...string) Manifest {
+		for _, topic := range topics {
+			noError(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: fmt.Append(nil, opts.Now())}).FirstErr())
+		}
+		m, err := Create(ctx, place, client, opts)
+		noError(t, err)
+		return m
+	}
+	expect.That(kadm.NewClient(client).CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "keyed")).Is(t, expect.Any, nil)
+	first := backUp("keyed", "plain")
+	backUp("keyed", "plain")
+	keyed, plain := first.Topics[0], first.Topics[1]
+	part, err := readSummed(ctx, place, first.ID, keyed, 0)
+	noError(t, err)
+	noError(t, place.Put(ctx, objectName(keyed.ID, 0, part.Objects[0]), nil))
+	noError(t, place.Delete(ctx, partFileName(first.ID, plain.ID, 0, plain.Partitions[0].Part)))
+
+	expect.That(knownCorrupt(t, place)).Is(t, "[[{keyed 0 0 1} {plain 0 0 1}] []]")
+	backUp()
+	expect.That(knownCorrupt(t, place), len(verifyAll(t, place))).Is(t, "[[] [] []]", 3)
+}
+
+func TestListingFindsLostFiles(t *testing.T) {
+	inBubble(t, func(t *testing.T, place Place) {
+		ctx := t.Context()
+		storeBackup(t, place, 1, 0, 1, true)
+		storeBackup(t, place, 2, 0, 3, true)
+		object := objectAt(t, place, 1)
+		data, err := place.Get(ctx, object, maxObject)
+		noError(t, err)
+		noError(t, place.Put(ctx, object, nil))
+
+		all, err := Describe(ctx, refusing(place, "get", "data/", os.ErrDeadlineExceeded))
+		expect.That(err, all[0].Manifest.Whole(), all[1].Manifest.Whole(), isRecorded(t, place, object)).Is(t, nil, true, false, false)
+		readOnly := refusing(place, "put", "", fs.ErrPermission)
+		expect.That(knownCorrupt(t, readOnly), isRecorded(t, place, object)).Is(t, "[[] [{t 0 1 2}]]", false)
+		expect.That(knownCorrupt(t, place), isRecorded(t, place, object)).Is(t, "[[] [{t 0 1 2}]]", true)
+
+		noError(t, place.Put(ctx, object, data))
+		expect.That(knownCorrupt(t, place), isRecorded(t, place, object)).Is(t, "[[] []]", false)
+
+		noError(t, place.Delete(ctx, object))
+		_, err = Prune(ctx, place, keepOne)
+		expect.That(err != nil, isRecorded(t, place, object)).Is(t, true, true)
+	})
+}
+
 func TestVerifyRecordsOnlyCorruption(t *testing.T) {
 	inBubble(t, func(t *testing.T, place Place) {
 		storeBackup(t, place, 1, 0, 1, true)
@@ -179,9 +247,9 @@ func TestVerifyRecordsOnlyCorruption(t *testing.T) {
 		_, _, err = verifyNewest(t, refusing(place, "get", "data/", os.ErrDeadlineExceeded))
 		wantError(t, err, "timeout")
 		found, notes, err = verifyNewest(t, refusing(refusing(place, "put", "", fs.ErrPermission), "delete", "", fs.ErrPermission))
-		expect.That(found, strings.Contains(notes, "still recorded"), err, knownCorrupt(t, place)).Is(t, 0, true, nil, "[[] [{t 0 1 2}]]")
+		expect.That(found, strings.Contains(notes, "still recorded"), err, isRecorded(t, place, object)).Is(t, 0, true, nil, true)
 		expect.That(verifyNewest(t, place)).Is(t, 0, "", nil)
-		expect.That(knownCorrupt(t, place)).Is(t, "[[] []]")
+		expect.That(isRecorded(t, place, object)).Is(t, false)
 
 		m, err := Find(t.Context(), place, "")
 		noError(t, err)

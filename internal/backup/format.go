@@ -53,6 +53,8 @@ type Manifest struct {
 	Unrepaired []Gap `json:"unrepaired,omitempty"`
 	// Corrupt are the offsets in files that are known to be corrupt or missing. Only MarkCorrupt sets them.
 	Corrupt []Gap `json:"-"`
+	// Unchecked says why MarkCorrupt could not look at all files.
+	Unchecked string `json:"-"`
 	// Locked says that the backup holds a lock while it runs. Only a plan has it.
 	Locked bool `json:"locked,omitempty"`
 	// Atomicity is nil in the backups of releases without transactions.

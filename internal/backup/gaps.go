@@ -26,7 +26,10 @@ func checkGaps(gaps []Gap) error {
 }
 
 // Whole reports whether the backup is complete and known to lack nothing.
-func (m *Manifest) Whole() bool { return m.Complete() && !m.Partial() && m.GapsUnknown == "" }
+func (m *Manifest) Whole() bool {
+	unknown := m.GapsUnknown != "" || m.Unchecked != ""
+	return m.Complete() && !m.Partial() && !unknown
+}
 
 // Partial reports whether the backup is known to lack records or group offsets.
 func (m *Manifest) Partial() bool {

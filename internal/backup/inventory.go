@@ -57,6 +57,15 @@ func (f file) documentSum() string {
 	return sha256
 }
 
+// partKey is that of the partition to which a part or a data object belongs.
+func (f file) partKey() string {
+	if f.kind == dataFile {
+		return f.owner + "-" + path.Base(path.Dir(f.name))
+	}
+	key, _, _ := parseDocument(path.Base(f.name))
+	return key
+}
+
 // listFiles returns the files under a prefix by name, without foreign ones.
 func listFiles(ctx context.Context, place Place, prefix string) (map[string]file, error) {
 	all := make(map[string]file)
@@ -86,8 +95,8 @@ func inParallel[T any](items []T, do func(i int, item T) error) error {
 	return group.Wait()
 }
 
-// eachPart reads the parts of a complete backup and calls visit from several goroutines.
-func eachPart(ctx context.Context, place Place, m *Manifest, visit func(*Part) error) error {
+// eachPartition calls visit for those of a backup, from several goroutines.
+func eachPartition(m *Manifest, visit func(t Topic, index int32) error) error {
 	type partitionOf struct {
 		topic *Topic
 		index int32
@@ -98,8 +107,13 @@ func eachPart(ctx context.Context, place Place, m *Manifest, visit func(*Part) e
 			all = append(all, partitionOf{&t, i})
 		}
 	}
-	return inParallel(all, func(_ int, p partitionOf) error {
-		part, err := readSummed(ctx, place, m.ID, *p.topic, p.index)
+	return inParallel(all, func(_ int, p partitionOf) error { return visit(*p.topic, p.index) })
+}
+
+// eachPart reads the parts of a complete backup and calls visit from several goroutines.
+func eachPart(ctx context.Context, place Place, m *Manifest, visit func(*Part) error) error {
+	return eachPartition(m, func(t Topic, index int32) error {
+		part, err := readSummed(ctx, place, m.ID, t, index)
 		if err != nil {
 			return err
 		}

@@ -43,8 +43,7 @@ func sum(data []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
-// getNamed reads an object that is no batches, and compares it with the checksum in
-// its name.
+// getNamed reads an object, and compares it with the checksum in its name.
 func getNamed(ctx context.Context, p Place, name, want string, limit int64) ([]byte, error) {
 	data, err := p.Get(ctx, name, limit)
 	switch {

@@ -96,6 +96,9 @@ func (p *pruner) round(ctx context.Context) error {
 		return err
 	}
 	s, err := takeSurvey(ctx, p.place, p.opts)
+	if errors.As(err, new(*DamageError)) && !p.opts.DryRun {
+		_, _ = Describe(ctx, p.place) // it records the corruption, and err is what the user must see
+	}
 	if err != nil {
 		return err
 	}

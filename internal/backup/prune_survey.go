@@ -133,7 +133,7 @@ func notListed(place Place, what string) error {
 }
 
 func cannotPrune(id string, err error) error {
-	return fmt.Errorf("cannot prune while backup %s is unreadable: %w; to give that backup up, delete backups/%s", id, err, id)
+	return fmt.Errorf("cannot prune while backup %s is unreadable: %w; raftsman backup list and then create repair what the cluster still has; to give that backup up, delete backups/%s", id, err, id)
 }
 
 // readBackups returns the manifests, and the plans that have none, oldest first. A backup that two

@@ -228,7 +228,8 @@ func TestPruneRefuses(t *testing.T) {
 		noError(t, spoil(place))
 		before := storedNames(t, place)
 		_, err := Prune(ctx, place, keepOne)
-		if wantError(t, err, says); !slices.Equal(before, storedNames(t, place)) {
+		after := slices.DeleteFunc(storedNames(t, place), func(name string) bool { return strings.HasPrefix(name, findingPrefix) })
+		if wantError(t, err, says); !slices.Equal(before, after) {
 			t.Errorf("%s: files were removed", says)
 		}
 	}

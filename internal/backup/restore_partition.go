@@ -30,11 +30,22 @@ func (r *restorer) request(t chosen, index int32, part *Part) httpapi.RefillRequ
 	return q
 }
 
+// readPart and readObject record the corruption that they find.
+func (r *restorer) readPart(ctx context.Context, t Topic, index int32) (*Part, error) {
+	part, err := readSummed(ctx, r.place, r.m.ID, t, index)
+	return part, r.findings.update(ctx, partFileName(r.m.ID, t.ID, index, t.Partitions[index].Part), err)
+}
+
+func (r *restorer) readObject(ctx context.Context, part *Part, o Object) ([]byte, error) {
+	data, err := readObject(ctx, r.place, &r.opts.Work, part, o)
+	return data, r.findings.update(ctx, objectName(part.TopicID, part.Partition, o), err)
+}
+
 // begin closes a partition to producers, unless an earlier try has filled and opened it.
 func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
-	part, err := readSummed(ctx, r.place, r.m.ID, t.Topic, index)
+	part, err := r.readPart(ctx, t.Topic, index)
 	if err != nil {
-		return r.findings.update(ctx, partFileName(r.m.ID, t.ID, index, t.Partitions[index].Part), err)
+		return err
 	}
 	s, err := r.target.state(ctx, t.into, index)
 	if err != nil {
@@ -85,7 +96,7 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 	if !ok {
 		return nil
 	}
-	part, err := readSummed(ctx, r.place, r.m.ID, t.Topic, index)
+	part, err := r.readPart(ctx, t.Topic, index)
 	if err != nil {
 		return err
 	}
@@ -93,8 +104,8 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 	for _, o := range part.Objects {
 		var data []byte
 		if o.Next > next {
-			if data, err = readObject(ctx, r.place, &r.opts.Work, part, o); err != nil {
-				return r.findings.update(ctx, objectName(t.ID, index, o), err)
+			if data, err = r.readObject(ctx, part, o); err != nil {
+				return err
 			}
 			r.checkUnjudged(data)
 		}

@@ -61,17 +61,11 @@ type timeline struct {
 type peak struct{ offset, timestamp int64 }
 
 func (r *restorer) timeline(ctx context.Context, t Topic, index int32) (*timeline, error) {
-	part, err := readSummed(ctx, r.place, r.m.ID, t, index)
+	part, err := r.readPart(ctx, t, index)
 	if err != nil {
-		return nil, r.findings.update(ctx, partFileName(r.m.ID, t.ID, index, t.Partitions[index].Part), err)
+		return nil, err
 	}
-	read := func(ctx context.Context, o Object) ([]byte, error) {
-		data, err := readObject(ctx, r.place, &r.opts.Work, part, o)
-		if err != nil {
-			return nil, r.findings.update(ctx, objectName(t.ID, index, o), err)
-		}
-		return data, nil
-	}
+	read := func(ctx context.Context, o Object) ([]byte, error) { return r.readObject(ctx, part, o) }
 	return &timeline{part: part, read: read, peaks: make(map[int][]peak)}, nil
 }
 

@@ -7,6 +7,6 @@ import (
 )
 
 func TestEveryFieldIsStored(t *testing.T) {
-	roundtrip.JSON[Manifest](t, "Manifest: GapsUnknown Corrupt")
+	roundtrip.JSON[Manifest](t, "Manifest: GapsUnknown Corrupt Unchecked")
 	roundtrip.JSON[Part](t)
 }

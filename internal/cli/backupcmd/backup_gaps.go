@@ -31,10 +31,10 @@ func (r backupRow) unrepaired() string {
 }
 
 func (r backupRow) corrupt() string {
-	return fmt.Sprintf("backup %s was found corrupt in %s; unless a later backup is intact, %s", r.ID, offsetRanges(r.Corrupt), repairAdvice)
+	return fmt.Sprintf("backup %s was found corrupt in %s; %s", r.ID, offsetRanges(r.Corrupt), repairAdvice)
 }
 
-const repairAdvice = "raftsman backup create makes an intact backup of what the cluster still has"
+const repairAdvice = "raftsman backup create repairs it if the cluster still has those records"
 
 // losses returns one line for each kind of records that left the cluster before the backup could copy them.
 func (r backupRow) losses() (lines []string) {
@@ -69,6 +69,9 @@ func (r backupRow) lacks() (lines []string) {
 	}
 	if len(r.Corrupt) > 0 {
 		lines = append(lines, r.corrupt())
+	}
+	if r.Unchecked != "" {
+		lines = append(lines, fmt.Sprintf("it is unknown whether backup %s has all its files: %s", r.ID, r.Unchecked))
 	}
 	if r.GapsUnknown != "" {
 		lines = append(lines, fmt.Sprintf("backup %s is of an older release, and it is unknown whether retention overtook it: %s", r.ID, r.GapsUnknown))

@@ -31,7 +31,8 @@ type backupRow struct {
 	Gaps        []backup.Gap      `json:"gaps,omitempty"`
 	GapsUnknown string            `json:"gaps_unknown,omitempty"` // why
 	Unrepaired  []backup.Gap      `json:"unrepaired,omitempty"`
-	Corrupt     []backup.Gap      `json:"corrupt,omitempty"` // as earlier commands have found
+	Corrupt     []backup.Gap      `json:"corrupt,omitempty"`
+	Unchecked   string            `json:"unchecked,omitempty"` // why
 	Whole       bool              `json:"whole"`
 	Atomicity   *backup.Atomicity `json:"atomicity,omitempty"`
 	Groups      int               `json:"groups"`
@@ -47,12 +48,16 @@ func rowOf(m backup.Manifest) backupRow {
 	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
 	row.Gaps, row.GapsUnknown, row.Whole, row.partial = m.Gaps, m.GapsUnknown, m.Whole(), m.Partial()
 	row.Unrepaired, row.Corrupt = m.Unrepaired, m.Corrupt
+	row.Unchecked = m.Unchecked
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
 	}
 	if !m.Complete() {
 		row.State = "interrupted"
+	}
+	if len(m.Corrupt) > 0 {
+		row.State = "damaged"
 	}
 	return row
 }
@@ -100,9 +105,7 @@ func backupTable(w io.Writer, rows []backupRow) {
 	}
 	output.Heading(w, header...)
 	for _, r := range rows {
-		if len(r.Corrupt) > 0 {
-			r.State = "damaged"
-		} else if r.State == "complete" && r.partial {
+		if r.State == "complete" && r.partial {
 			r.State = "complete-with-gaps"
 		}
 		cells := []any{r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"), r.Security}
@@ -121,9 +124,13 @@ func newBackupList() *cobra.Command {
 		form  output.Format
 	)
 	cmd := &cobra.Command{
-		Use:     "list PLACE",
-		Short:   "List the backups in a location",
-		Long:    "Lists the backups in PLACE from their manifests, oldest first.\n\n" + placeHelp,
+		Use:   "list PLACE",
+		Short: "List the backups in a location",
+		Long: `Lists the backups in PLACE, oldest first. A backup is damaged if a file is missing or has the wrong
+length, or if another command has found it corrupt. That is recorded in PLACE, so that the next backup
+repairs it. Only backup verify reads all records.
+
+` + placeHelp,
 		Example: "  raftsman backup list /var/backups/raftsman",
 		Args:    cmdutil.ExactArgs("PLACE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
