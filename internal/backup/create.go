@@ -120,6 +120,10 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if err := c.conclude(ctx, &m); err != nil {
 		return m, err
 	}
+	c.account(ctx, &m)
+	if err := ctx.Err(); err != nil {
+		return m, err
+	}
 	if err := c.commit(ctx, &m, planned); err != nil {
 		return m, err
 	}

@@ -70,8 +70,8 @@
 // reads a corrupt file leaves one. Describe also compares all backups with a listing, and Create the last one
 // (findings_check.go). Create copies the same batches again, for the new backup (create_repair.go) and then for the
 // others (create_repair_earlier.go). Whoever writes the file or verifies it withdraws the finding.
-// Only a finding's name and length are read, and it has no directory,
-// so one that root has written cannot lock the owner out. Older releases ignore it.
+// Only a finding's name and length are read, and it has no directory, so one that root has written cannot lock the
+// owner out. Older releases ignore it.
 //
 // # Pruning
 //
@@ -91,6 +91,15 @@
 // A partition is filled by its leader's refill (internal/replica/partition): batches keep
 // their offsets. Each object is checked as a whole before anything of it is sent.
 // Partitions open for producers when all of them are complete.
+//
+// Before that, it works out the settings that each topic will have on each node (restore_topics.go), and applies the
+// rules of package losses to them (restore_threats.go, restore_losses.go). An inherited retention becomes a topic's
+// own only where the cluster's default differs, so a cluster that is set up as before gets the topics as they were.
+//
+// # Omissions
+//
+// When it has copied the records, Create lists all that the cluster has, and subtracts the backup (create_omissions.go).
+// A listing that fails is an omission too, and does not fail the backup.
 //
 // # Details that the manual leaves out
 //

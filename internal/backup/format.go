@@ -61,10 +61,14 @@ type Manifest struct {
 	Atomicity *Atomicity `json:"atomicity,omitempty"`
 	Topics    []Topic    `json:"topics"`
 	Groups    []Group    `json:"groups"`
-	// ShareConfigs are the settings of share groups without a start offset, by name. Older releases ignore them.
-	ShareConfigs map[string]map[string]string `json:"share_configs,omitempty"`
+	// GroupConfigs are the settings of consumer groups, and of share groups without a start offset, by name.
+	GroupConfigs map[string]map[string]string `json:"share_configs,omitempty"`
 	// ShareAuthors has cluster.GroupConfig.Authors by group. Older releases ignore them.
 	ShareAuthors map[string]map[string]string `json:"share_authors,omitempty"`
+	// OffsetsRetention is the cluster's offsets.retention.minutes, or empty if that is unknown. Older releases ignore it.
+	OffsetsRetention string `json:"offsets_retention_minutes,omitempty"`
+	// Omitted is what else the cluster had. It is nil in a plan, and in the backups of older releases, which ignore it.
+	Omitted []Omission `json:"omitted,omitempty"`
 	// Security is CreateOptions.Security. A plan does not have it.
 	Security json.RawMessage `json:"security,omitempty"`
 }
@@ -76,8 +80,9 @@ type Topic struct {
 	ReplicationFactor int16             `json:"replication_factor"`
 	Config            map[string]string `json:"config,omitempty"` // see changed
 	Partitions        []Partition       `json:"partitions"`       // by number, from 0
-	// Inherited has the retention that the cluster had set for all topics. It is not restored. Older releases ignore it.
-	Inherited map[string]string `json:"inherited,omitempty"`
+	// Inherited has the settings in effect that were not the topic's own: those of retentionSettings, and those that
+	// differ from the built-in default. It is nil in the backups of older releases, which ignore it.
+	Inherited map[string]string `json:"inherited,omitzero"`
 	// Provisional says that nobody chose ReplicationFactor, so a restore takes the cluster's default. Older releases ignore it.
 	Provisional bool `json:"provisional,omitempty"`
 	// Mirrored says that the topic was being copied from another cluster. It is restored as a plain one.

@@ -226,7 +226,7 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 			return fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
-		topics[i].Inherited = inheritedRetention(rc)
+		topics[i].Inherited = inherited(rc)
 		// A move adds replicas. A factor that the cluster cannot place would stop a restore.
 		if factor, known := factors[t.Name]; known {
 			topics[i].ReplicationFactor = min(int16(factor.Replicas), t.ReplicationFactor)
@@ -289,11 +289,10 @@ func (c *creator) groups(ctx context.Context, m *Manifest) error {
 	if c.cutting {
 		return nil
 	}
-	shares := clientutil.ShareGroups(listed)
-	if err := c.shareGroups(ctx, m, shares, size); err != nil || len(m.Selection) > 0 {
+	if err := c.shareGroups(ctx, m, clientutil.ShareGroups(listed), size); err != nil {
 		return err
 	}
-	return c.shareConfigs(ctx, m, shares)
+	return c.groupConfigs(ctx, m, names)
 }
 
 // listGroups lists the groups that have a coordinator, and returns the coordinators. Each
@@ -360,10 +359,8 @@ func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 	return nil
 }
 
-// changed are the settings that are the topic's own, and cleanup.policy in any case: it
-// says how a topic is backed up, and the default may be another where it is restored. So
-// may retention.ms that the cluster has set for all topics; a shorter one than the usual
-// stays behind, or it would delete at once what was restored.
+// changed are the settings that are the topic's own, and cleanup.policy in any case: it says how a topic
+// is backed up. Older releases restore only these, so a long inherited retention.ms is among them too.
 func changed(rc kadm.ResourceConfig) map[string]string {
 	own := make(map[string]string)
 	for _, c := range rc.Configs {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 // RestoreOptions say what to restore, and how.
@@ -28,13 +28,17 @@ type RestoreOptions struct {
 	Rename map[string]string
 	// ReplicationFactor of the topics that are made; 0: as they had.
 	ReplicationFactor int16
-	// Config is set for all topics that are made, over what they had.
-	Config   map[string]string
-	NoGroups bool
-	// OverwriteGroups replaces offsets that a group has committed already.
+	// Config is set for all topics that are made or overwritten, over what they had.
+	Config map[string]string
+	// OverwriteSettings gives existing topics without records the settings that they would be made with.
+	OverwriteSettings bool
+	NoGroups          bool
+	// OverwriteGroups replaces the offsets and settings that a group has already.
 	OverwriteGroups bool
-	// AcceptLoss restores records although the topics' settings delete them at once.
+	// AcceptLoss restores records and offsets although the settings in effect delete them.
 	AcceptLoss bool
+	// Omitted is told, before anything is written, of each kind of thing that is not restored. It may be nil.
+	Omitted func(string)
 	Work
 }
 
@@ -43,10 +47,14 @@ type RestoreOptions struct {
 // records from producers when all of it is done.
 func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, call Caller, opts RestoreOptions) (done Restored, err error) {
 	opts.begin()
+	if opts.Omitted == nil {
+		opts.Omitted = func(string) {}
+	}
 	makeLocksDirectory(place)
 	defer lockForReading(ctx, place, m.ID).release(ctx)
 	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call, note: opts.Note}, opts: &opts}
 	r.findings = &findings{place: place, note: opts.Note}
+	r.surviving = make(map[string]bool)
 	if r.topics, err = r.choose(); err != nil {
 		return done, err
 	}
@@ -54,67 +62,34 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err != nil {
 		return done, err
 	}
-	if err := r.checkLevel(ctx); err != nil {
-		return done, err
-	}
-	if err := r.checkMirrored(ctx); err != nil {
-		return done, err
-	}
-	r.warnNotAtomic(m.NotAtomic())
-	if len(schemasLast(m.Topics)[1]) > 0 && !slices.ContainsFunc(r.topics, func(t chosen) bool { return t.into == config.SchemasTopic }) {
-		opts.Note("the restore leaves out the schema registry: unless this cluster has the schemas, also restore the topic " + config.SchemasTopic)
-	}
 	groups := r.groups()
-	if err := r.checkGroups(ctx, groups); err != nil {
+	if err := r.check(ctx, groups); err != nil {
 		return done, err
 	}
-	if err := r.checkLosses(ctx); err != nil {
+	configured, err := r.groupSettings(ctx, groups)
+	if err != nil {
 		return done, err
 	}
+	omitted := r.nameOmissions(groups)
 	// Before there are topics: an empty one would be backed up as it is if a node is down.
 	if err := r.target.raiseProducerIDs(ctx, nodes, r.producerFloor()); err != nil {
 		return done, err
 	}
-	if err := r.makeTopics(ctx); err != nil {
+	overtaken, err := r.makeTopics(ctx)
+	if err != nil {
 		return done, err
 	}
-	if err := r.checkOvertaken(ctx); err != nil {
+	if err := r.checkLosses(ctx, overtaken, nil); err != nil {
 		return done, err
 	}
+	r.nameSurvivors()
+	r.nameDifferences()
 	r.checkSelection()
-	for _, t := range r.topics {
-		for _, p := range t.Partitions {
-			opts.done.partitions.Add(1)
-			opts.done.offsets.Add(p.End - p.Start)
-		}
-	}
-	// All of them first, so that no producer gets a record into one of them.
-	if err := r.each(ctx, r.begin); err != nil {
-		return done, err
-	}
-	if err := r.compareConfigs(ctx); err != nil {
-		return done, err
-	}
-	if err := r.each(ctx, r.fill); err != nil {
-		return done, err
-	}
-	for _, g := range groups {
-		if err := r.commit(ctx, g); err != nil {
-			return done, err
-		}
-		r.checkFinished(ctx, g)
-		if err := r.configureGroup(ctx, g); err != nil {
-			return done, fmt.Errorf("restore the settings of group %s: %w", g.Group, err)
-		}
-	}
-	if err := r.shareConfigs(ctx); err != nil {
-		return done, err
-	}
-	if err := r.each(ctx, r.open); err != nil {
+	if err := r.write(ctx, groups, configured); err != nil {
 		return done, err
 	}
 	done = Restored{
-		Groups: len(groups), NotAtomic: r.notAtomic,
+		Groups: len(groups), NotAtomic: r.notAtomic, Omitted: omitted,
 		Whole: m.Whole(), LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Gaps: m.Gaps, GapsUnknown: m.GapsUnknown, Unrepaired: m.Unrepaired,
 	}
 	for _, t := range r.topics {
@@ -130,12 +105,71 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	return done, nil
 }
 
+// check reads the cluster, and refuses what cannot be restored or would not stay. It changes nothing.
+func (r *restorer) check(ctx context.Context, groups []Group) error {
+	if err := r.checkLevel(ctx); err != nil {
+		return err
+	}
+	if err := r.checkMirrored(ctx); err != nil {
+		return err
+	}
+	r.warnNotAtomic(r.m.NotAtomic())
+	if len(schemasLast(r.m.Topics)[1]) > 0 && !slices.ContainsFunc(r.topics, func(t chosen) bool { return t.into == config.SchemasTopic }) {
+		r.opts.Note("the restore leaves out the schema registry: unless this cluster has the schemas, also restore the topic " + config.SchemasTopic)
+	}
+	if err := r.checkGroups(ctx, groups); err != nil {
+		return err
+	}
+	if err := r.readDefaults(ctx); err != nil {
+		return err
+	}
+	if _, err := r.inspect(ctx); err != nil {
+		return err
+	}
+	return r.checkLosses(ctx, r.topics, groups)
+}
+
+// write fills the topics, which exist by now, and restores the offsets and settings of groups.
+func (r *restorer) write(ctx context.Context, groups, configured []Group) error {
+	r.target.tiered = slices.ContainsFunc(r.topics, func(t chosen) bool { return config.Tiered(r.ownSettings(t)) })
+	for _, t := range r.topics {
+		for _, p := range t.Partitions {
+			r.opts.done.partitions.Add(1)
+			r.opts.done.offsets.Add(p.End - p.Start)
+		}
+	}
+	// All of them first, so that no producer gets a record into one of them.
+	if err := r.each(ctx, r.begin); err != nil {
+		return err
+	}
+	if err := r.overwriteSettings(ctx); err != nil {
+		return err
+	}
+	if err := r.each(ctx, r.fill); err != nil {
+		return err
+	}
+	for _, g := range groups {
+		if err := r.commit(ctx, g); err != nil {
+			return err
+		}
+		r.checkFinished(ctx, g)
+	}
+	for _, g := range configured {
+		if err := r.configureGroup(ctx, g); err != nil {
+			return fmt.Errorf("restore the settings of group %s: %w", g.Group, err)
+		}
+	}
+	return r.each(ctx, r.open)
+}
+
 // Restored is what was restored.
 type Restored struct {
 	Topics []RestoredTopic `json:"topics"`
 	Groups int             `json:"groups"`
 	// NotAtomic says why transactions may have been restored in part.
 	NotAtomic string `json:"not_atomic,omitempty"`
+	// Omitted is what else the backed-up cluster had.
+	Omitted []Omission `json:"omitted,omitempty"`
 	// The rest says what the backup lacks, as its Manifest does.
 	Whole       bool      `json:"whole"`
 	LeftOut     []string  `json:"left_out,omitempty"`
@@ -165,6 +199,9 @@ type restorer struct {
 	target target
 	opts   *RestoreOptions
 	topics []chosen
+	nodes  nodeSettings
+	// defaults are nodes.topicDefaults.
+	defaults []losses.Settings
 	// findings only records. Verify withdraws.
 	findings *findings
 	// surviving are the ids of the backup's topics that the cluster still has.
@@ -173,17 +210,6 @@ type restorer struct {
 	mu        sync.Mutex
 	filled    map[string]int64 // next offsets of the partitions that are being filled
 	notAtomic string
-}
-
-// chosen is a topic to restore, and what its name shall be.
-type chosen struct {
-	Topic
-	into     string
-	untiered bool // the cluster has refused its tiered storage
-	// unprotected is set if the cluster cannot protect a topic against deletion.
-	unprotected bool
-	// absent is set from when checkLosses misses the topic until the restore has created it.
-	absent bool
 }
 
 func (r *restorer) choose() (all []chosen, err error) {
@@ -308,132 +334,6 @@ func (r *restorer) commit(ctx context.Context, g Group) error {
 		return fmt.Errorf("commit the offsets of group %s: %w", g.Group, err)
 	}
 	return nil
-}
-
-// makeTopics makes those that are not there.
-func (r *restorer) makeTopics(ctx context.Context) error {
-	if len(r.topics) == 0 {
-		return nil
-	}
-	there, err := r.src.topics(ctx)
-	if err != nil {
-		return fmt.Errorf("list topics: %w", err)
-	}
-	var same []string
-	r.surviving = make(map[string]bool)
-	for i, t := range r.topics {
-		if have, ok := there[t.into]; ok && have.Err == nil {
-			if uuidOf(have.ID) == t.ID {
-				same, r.surviving[t.ID] = append(same, t.into), true
-			}
-			if len(have.Partitions) != len(t.Partitions) {
-				return fmt.Errorf("topic %s exists with %d partitions, and has %d in the backup: restore it under another name", t.into, len(have.Partitions), len(t.Partitions))
-			}
-			continue
-		}
-		err := r.makeTopic(ctx, t)
-		if _, forced := r.opts.Config[config.DeletionProtection]; !forced && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.DeletionProtection) {
-			r.opts.Note(fmt.Sprintf("topic %s is restored without protection against deletion: %v", t.into, err))
-			r.topics[i].unprotected = true
-			err = r.makeTopic(ctx, r.topics[i])
-		}
-		if _, forced := r.opts.Config[config.RemoteStorage]; !forced && config.Tiered(t.Config) && errors.Is(err, kerr.InvalidConfig) {
-			refusal := err
-			r.topics[i].untiered = true
-			if err = r.makeTopic(ctx, r.topics[i]); err == nil {
-				r.opts.Note(fmt.Sprintf("topic %s is restored without tiered storage, so it must fit on the nodes' disks: %v", t.into, refusal))
-			}
-		}
-		if errors.Is(err, kerr.InvalidReplicationFactor) {
-			err = fmt.Errorf("%w; choose another replication factor", err)
-		}
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("create topic %s: %w", t.into, err)
-		}
-		if err == nil {
-			r.topics[i].absent = false
-		}
-	}
-	if len(same) > 0 {
-		r.opts.Note(fmt.Sprintf("these topics still exist and keep their newer records: %s; to get the backed-up state, use --rename or delete them first", strings.Join(same, ", ")))
-	}
-	return nil
-}
-
-func (r *restorer) makeTopic(ctx context.Context, t chosen) error {
-	set := make(map[string]*string)
-	for k, v := range r.config(t) {
-		set[k] = &v
-	}
-	factor := t.ReplicationFactor
-	if r.opts.ReplicationFactor > 0 {
-		factor = r.opts.ReplicationFactor
-	} else if t.Provisional {
-		factor = -1
-	}
-	resp, err := r.src.adm.CreateTopic(ctx, int32(len(t.Partitions)), factor, set, t.into)
-	if err != nil && resp.ErrMessage != "" {
-		err = fmt.Errorf("%w: %s", err, resp.ErrMessage)
-	}
-	return err
-}
-
-// config is what a topic shall have.
-func (r *restorer) config(t chosen) map[string]string {
-	set := make(map[string]string)
-	maps.Copy(set, t.Config)
-	if t.untiered || !config.Tiered(set) {
-		delete(set, config.RemoteStorage)
-	}
-	if t.unprotected {
-		delete(set, config.DeletionProtection)
-	}
-	if maps.Copy(set, r.opts.Config); config.IsRegistry(t.into, t.Config) {
-		config.KeepRegistry(set)
-	}
-	return set
-}
-
-// compareConfigs says where a topic that was there, and is being filled, has other settings:
-// a client that looked for it may have made it. It also finds out whether a topic is tiered.
-func (r *restorer) compareConfigs(ctx context.Context) error {
-	for _, t := range r.topics {
-		if _, ok := r.next(t, 0); !ok {
-			continue
-		}
-		have, err := r.describeTopic(ctx, t.into)
-		if err != nil {
-			return err
-		}
-		want, other := r.config(t), []string(nil)
-		for _, c := range have {
-			if c.Key == config.RemoteStorage && config.Bool(c.MaybeValue()) {
-				r.target.tiered = true
-			}
-			if v, ok := want[c.Key]; ok && v != c.MaybeValue() {
-				other = append(other, fmt.Sprintf("%s is %s, not %s", c.Key, c.MaybeValue(), v))
-			}
-		}
-		if len(other) > 0 {
-			r.opts.Note(fmt.Sprintf("topic %s exists and keeps its settings: %s", t.into, strings.Join(other, "; ")))
-		}
-	}
-	return nil
-}
-
-func (r *restorer) describeTopic(ctx context.Context, name string) ([]kadm.Config, error) {
-	var have kadm.ResourceConfig
-	err := retry(ctx, func() error {
-		configs, err := r.src.adm.DescribeTopicConfigs(ctx, name)
-		if err == nil {
-			have, err = configs.On(name, nil)
-		}
-		return errors.Join(err, have.Err)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("get the configuration of topic %s: %w", name, err)
-	}
-	return have.Configs, nil
 }
 
 // producerFloor is above all producer ids of the backup.

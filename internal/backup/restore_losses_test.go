@@ -38,10 +38,14 @@ func TestRestoreOfAgingRecords(t *testing.T) {
 		t.Helper()
 		restores++
 		m.Created = time.Now().Add(-backupAge)
-		m.Topics[0].Config["retention.ms"] = fmt.Sprint(retention.Milliseconds())
+		m.Topics[0].Inherited["retention.ms"] = fmt.Sprint(retention.Milliseconds())
 		var notes string
 		opts := RestoreOptions{Rename: map[string]string{"t": fmt.Sprint("t", restores)}}
-		opts.Note = func(s string) { notes += s }
+		opts.Note = func(s string) {
+			if strings.Contains(s, "loses") {
+				notes += s
+			}
+		}
 		_, err := Restore(ctx, place, m, client, caller(c), opts)
 		if refusal == "" {
 			noError(t, err)
@@ -57,7 +61,7 @@ func TestRestoreOfAgingRecords(t *testing.T) {
 			t.Errorf("restore %d: the topic was created: %v", restores, created)
 		}
 	}
-	f(time.Hour, 7*day, "", "") // 14 had expired before, and the size was over the limit before
+	f(time.Hour, 7*day, "", "14 of 20 records, which had passed") // the size was over the limit before
 	f(day, 7*day, "", "about 1 of 7 records")
 	f(3*day, 7*day, "about 3 of 9 records to retention.ms=7d; to keep them, give --config retention.ms=-1", "")
 	f(21*day, day, "about 20 of 20 records", "")
@@ -65,7 +69,7 @@ func TestRestoreOfAgingRecords(t *testing.T) {
 	f(4*time.Hour, 34*time.Hour, "about 1 of 1 records", "")
 
 	// A client creates the topic after the check.
-	m.Topics[0].Config["retention.ms"] = "-1"
+	m.Topics[0].Inherited["retention.ms"] = "-1"
 	overtaking := func(ctx context.Context, method, addr, path, contentType string, body []byte) (int, []byte, error) {
 		if method == http.MethodPost && path == "/producer-ids/floor" {
 			_, err := adm.CreateTopic(ctx, 1, 1, nil, "late")

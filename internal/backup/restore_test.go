@@ -142,53 +142,6 @@ func TestRestoreOfAnotherBackup(t *testing.T) {
 	}
 }
 
-// TestRestoreIntoOtherSettings: retention that the cluster had for all topics goes with
-// them, and whoever restores into a topic with other settings is told.
-func TestRestoreIntoOtherSettings(t *testing.T) {
-	t.Parallel()
-	ctx := t.Context()
-	c := testcluster.Start(t, 1, nil)
-	client := c.Client()
-	adm := kadm.NewClient(client)
-	ever := "-1"
-	if _, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: &ever}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	place, err := Open(t.TempDir(), PlaceOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := Create(ctx, place, client, CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	short := "60000"
-	if _, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: &short}}); err != nil {
-		t.Fatal(err)
-	}
-	if later, err := Create(ctx, place, client, CreateOptions{}); err != nil || later.Topics[0].Config["retention.ms"] != "" {
-		t.Fatalf("%v, with a retention that would delete what is restored: %v", err, later.Topics)
-	}
-	if _, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "log.retention.ms"}}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := adm.CreateTopic(ctx, 1, -1, nil, "there"); err != nil {
-		t.Fatal(err)
-	}
-	for into, want := range map[string]string{"made": "", "there": "retention.ms is 604800000, not -1"} {
-		notes := ""
-		if _, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Rename: map[string]string{"orders": into}, Work: Work{Note: func(s string) { notes += s }}}); err != nil {
-			t.Fatal(err)
-		}
-		if (want == "") != (notes == "") || !strings.Contains(notes, want) {
-			t.Errorf("restored as %s: it said %q, want %q", into, notes, want)
-		}
-	}
-}
-
 // TestRestoreWithoutANode: a restore that does not reach all nodes makes no topics, which
 // would be backed up empty.
 func TestRestoreWithoutANode(t *testing.T) {

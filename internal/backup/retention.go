@@ -2,52 +2,26 @@ package backup
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"sort"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
-// inheritedRetention returns the limits that a topic has from its cluster, or nil.
-func inheritedRetention(rc kadm.ResourceConfig) (inherited map[string]string) {
-	for _, c := range rc.Configs {
-		isLimit := c.Key == "retention.ms" || c.Key == "retention.bytes"
-		ofCluster := c.Source != kmsg.ConfigSourceDynamicTopicConfig && c.Source != kmsg.ConfigSourceDefaultConfig
-		if !isLimit || !ofCluster || c.Value == nil {
-			continue
-		}
-		if inherited == nil {
-			inherited = make(map[string]string)
-		}
-		inherited[c.Key] = *c.Value
-	}
-	return inherited
-}
-
-// settings are those that were in effect, as far as the backup knows them.
-func (t Topic) settings() map[string]string {
-	settings := make(map[string]string)
-	maps.Copy(settings, t.Inherited)
-	maps.Copy(settings, t.Config)
-	return settings
+// expires reports whether retention applies to a topic with these settings.
+func expires(settings map[string]string) bool {
+	return slices.Contains(config.Items(valueOf(settings, cleanupPolicy)), "delete")
 }
 
 // retentionMillis is the age at which a topic with these settings deletes records. It is negative if it does not.
 func retentionMillis(settings map[string]string) int64 {
-	var builtIn config.Brokers
-	policy, _ := builtIn.Topic(settings, "cleanup.policy")
-	if !slices.Contains(config.Items(policy.Value), "delete") {
+	if !expires(settings) {
 		return -1
 	}
-	retention, _ := builtIn.Topic(settings, "retention.ms")
-	return config.Number(retention.Value)
+	return config.Number(valueOf(settings, "retention.ms"))
 }
 
 // A timeline finds offsets by time in a backed-up partition. It reads few of the objects, and none twice.

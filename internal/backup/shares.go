@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 func shareGroupsOf(groups []Group) []Group {
@@ -130,32 +131,42 @@ func (c *creator) shareGroups(ctx context.Context, m *Manifest, names []string, 
 	return nil
 }
 
-// shareConfigs adds the settings of the share groups that the plan lacks, such as those that were
-// configured before their first worker has started.
-func (c *creator) shareConfigs(ctx context.Context, m *Manifest, listed []string) error {
+// groupConfigs adds the settings of consumer groups, and of the share groups that the plan lacks, such as those that
+// were configured before their first worker has started. A selection of topics takes only those of its groups.
+func (c *creator) groupConfigs(ctx context.Context, m *Manifest, listed []string) error {
 	var names []string
 	err := retry(ctx, func() (err error) {
 		names, err = clientutil.ConfiguredGroups(ctx, c.src.client)
 		return err
 	})
-	if final(err) { // the server is too old, or the user lacks the permission
+	unlisted := final(err) // the server is too old, or the user lacks the permission
+	if unlisted {
 		names = listed
 	} else if err != nil {
 		return fmt.Errorf("list the groups with settings: %w", err)
 	}
-	configs, err := c.src.groupConfigs(ctx, names)
+	planned := make(map[string]Group)
 	for _, g := range m.Groups {
-		delete(configs, g.Group)
+		planned[g.Group] = g
 	}
-	m.ShareConfigs = make(map[string]map[string]string)
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		g, hasOffsets := planned[name]
+		return g.Share || !hasOffsets && len(m.Selection) > 0
+	})
+	configs, err := c.src.groupConfigs(ctx, names)
+	if unlisted && final(err) { // the server has no settings of groups
+		return nil
+	}
+	m.GroupConfigs = nil // as it is decoded
 	for name, g := range configs {
-		if maps.DeleteFunc(g.Own, func(setting, _ string) bool { return !config.ForShares(setting) }); len(g.Own) > 0 {
-			m.ShareConfigs[name] = g.Own
-			m.keepAuthors(name, g)
+		if len(g.Own) == 0 {
+			continue
 		}
-	}
-	if len(m.ShareConfigs) == 0 {
-		m.ShareConfigs = nil // as it is decoded
+		if m.GroupConfigs == nil {
+			m.GroupConfigs = make(map[string]map[string]string)
+		}
+		m.GroupConfigs[name] = g.Own
+		m.keepAuthors(name, g)
 	}
 	return err
 }
@@ -215,40 +226,58 @@ func (r *restorer) checkGroupTypes(ctx context.Context, groups []Group) error {
 	return nil
 }
 
-// shareConfigs restores Manifest.ShareConfigs. They belong to no topic, so a selection leaves them out.
-func (r *restorer) shareConfigs(ctx context.Context) error {
-	if r.opts.NoGroups || len(r.opts.Topics) > 0 {
+// configuredGroups returns Manifest.GroupConfigs. A selection of topics takes only those of the restored groups.
+func (r *restorer) configuredGroups(restored []Group) (all []Group) {
+	if r.opts.NoGroups {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.m.ShareConfigs)) {
-		if err := r.configureGroup(ctx, Group{Group: name, Config: r.m.ShareConfigs[name]}); err != nil {
-			return fmt.Errorf("restore the settings of group %s: %w", name, err)
+	names := namesOf(restored)
+	for _, name := range slices.Sorted(maps.Keys(r.m.GroupConfigs)) {
+		if len(r.opts.Topics) == 0 || slices.Contains(names, name) {
+			all = append(all, Group{Group: name, Config: r.m.GroupConfigs[name]})
 		}
 	}
-	return nil
+	return all
 }
 
-// configureGroup restores a group's settings. Those that it has in the cluster stay, unless groups are
-// overwritten. A refused setting does not keep the records from being restored.
+// groupSettings returns the groups with the settings to restore. Those that a group has in the cluster stay, unless
+// groups are overwritten, and it tells of those that differ.
+func (r *restorer) groupSettings(ctx context.Context, restored []Group) ([]Group, error) {
+	groups := slices.DeleteFunc(slices.Concat(restored, r.configuredGroups(restored)), func(g Group) bool { return len(g.Config) == 0 })
+	have, err := r.src.groupConfigs(ctx, namesOf(groups))
+	if err != nil && !final(err) { // a cluster without group settings refuses each one later
+		return nil, err
+	}
+	for i, g := range groups {
+		want := merged(g.Config)
+		if renamed, ok := r.opts.Rename[want[config.DeadLetterTopic]]; ok {
+			want[config.DeadLetterTopic] = renamed
+		}
+		groups[i].Config = want
+		if r.opts.OverwriteGroups {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(want)) {
+			value, set := have[g.Group].Own[name]
+			if set && value != want[name] {
+				r.opts.Note(textio.Printable(fmt.Sprintf("group %s keeps %s=%s, and has %s in the backup; --overwrite-groups replaces it", g.Group, name, value, want[name])))
+			}
+			if set {
+				delete(want, name)
+			}
+		}
+	}
+	return groups, nil
+}
+
+// configureGroup restores a group's settings. A refused setting does not keep the records from being restored.
 func (r *restorer) configureGroup(ctx context.Context, g Group) error {
 	if len(g.Config) == 0 {
 		return nil
 	}
-	have, err := r.src.groupConfigs(ctx, []string{g.Group})
-	if err != nil && !final(err) { // a cluster without group settings also refuses each one below
-		return err
-	}
 	values := make(map[string]*string)
 	for name, value := range g.Config {
-		if renamed, ok := r.opts.Rename[value]; ok && name == config.DeadLetterTopic {
-			value = renamed
-		}
-		if _, set := have[g.Group].Own[name]; !set || r.opts.OverwriteGroups {
-			values[name] = &value
-		}
-	}
-	if len(values) == 0 {
-		return nil
+		values[name] = &value
 	}
 	alter := func(values map[string]*string) error {
 		return retry(ctx, func() error {

@@ -105,7 +105,7 @@ func TestBackupOfBothTiers(t *testing.T) {
 	_, err = Restore(ctx, place, m, client, caller(plain), RestoreOptions{Config: map[string]string{"remote.storage.enable": "true"}})
 	wantError(t, err, "--tiered-storage")
 	_, err = Restore(ctx, place, m, client, caller(plain), RestoreOptions{Work: Work{Note: notes.add}})
-	if err != nil || !strings.Contains(notes.text, "restored without tiered storage") || strings.Count(notes.text, "\n") != 1 {
+	if err != nil || !strings.Contains(notes.text, "restored without tiered storage") || strings.Count(notes.text, "\n") != 2 {
 		t.Fatal(err, notes.text)
 	}
 	compare(t, "untiered", read(t, client, "history", nil), want)

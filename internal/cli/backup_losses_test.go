@@ -22,11 +22,14 @@ func TestRestoreIsRefusedIfItsRecordsWouldNotStay(t *testing.T) {
 	expectLine(t, exitcode.Refused, "", restoreAs+"there", "1 of 1 records", "raftsman topic config set there retention.ms=-1", "--accept-loss")
 	expectLine(t, 0, "", "topic config set there retention.ms=-1")
 	expectLine(t, 0, "", restoreAs+"there")
+	expectLine(t, 0, "", "topic create overwritten")
+	expectLine(t, exitcode.Refused, "", restoreAs+"overwritten", "give --overwrite-settings")
+	expectLine(t, 0, "", restoreAs+"overwritten --overwrite-settings", "the backup leaves out")
 
 	expectLine(t, exitcode.Refused, "", restoreAs+"new --config cleanup.policy=compact", "leave out --config cleanup.policy")
 	expectLine(t, 0, "", "cluster config set log.retention.bytes=1 --accept-loss")
-	expectLine(t, exitcode.Refused, "", restoreAs+"new", "give --config retention.bytes=-1")
-	expectLine(t, 0, "", restoreAs+"new --accept-loss", "topic new loses")
+	expectLine(t, 0, "", restoreAs+"new", "retention.bytes stays")
+	expectLine(t, 0, "", restoreAs+"small --config retention.bytes=1 --accept-loss", "topic small loses")
 
 	expectLine(t, 0, "", "cluster config unset log.retention.bytes")
 	expectLine(t, 0, "", "topic create kept -c deletion.protection.enable=true")

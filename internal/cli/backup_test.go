@@ -94,7 +94,7 @@ func TestBackupWithoutCluster(t *testing.T) {
 		t.Errorf("list after verify: %s %v", out, err)
 	}
 	out, err = execute(t, "backup", "list", dir, "-o", "json")
-	if err != nil || !strings.Contains(out, `"state": "complete"`) || !strings.Contains(out, `"whole": false`) || !strings.Contains(out, `"corrupt": [`) {
+	if err != nil || !strings.Contains(out, `"state": "damaged"`) || !strings.Contains(out, `"whole": false`) || !strings.Contains(out, `"corrupt": [`) {
 		t.Errorf("list after verify: %s %v", out, err)
 	}
 	for _, c := range []struct {

@@ -14,6 +14,9 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
+// maxOmittedNames keeps a frequent backup of one topic from logging all the others each time.
+const maxOmittedNames = 50
+
 func newBackupCreate() *cobra.Command {
 	var (
 		kafka      cmdutil.KafkaFlags
@@ -30,7 +33,7 @@ func newBackupCreate() *cobra.Command {
 		Long: `Copies topics (names or patterns; default: all), their configurations and committed group offsets
 to PLACE. Each partition is copied up to its end at the start of the backup. Later backups copy only
 new records, except that compacted topics are read in full. Run the same command again to resume an
-interrupted backup.
+interrupted backup. The command names what else the cluster has, and what it cannot read.
 
 A backup has each transaction wholly or not at all, with its group offsets. For that, commits wait
 a moment at the start, and compaction waits until a partition is copied.
@@ -86,6 +89,9 @@ docs/operations/backup.md`,
 			}
 			if m.Atomicity.Cut && m.Atomicity.Atomic && !work.quiet {
 				w.Note(fmt.Sprintf("transactions are atomic in this backup; commits were held back for %d ms", m.Atomicity.HeldMillis))
+			}
+			for _, o := range m.Omitted {
+				w.Note(o.Line("the backup", maxOmittedNames))
 			}
 			row := rowOf(m)
 			err = output.Render(cmd, form, row, row.table)

@@ -33,6 +33,7 @@ type backupRow struct {
 	Unrepaired  []backup.Gap      `json:"unrepaired,omitempty"`
 	Corrupt     []backup.Gap      `json:"corrupt,omitempty"`
 	Unchecked   string            `json:"unchecked,omitempty"` // why
+	Omitted     []backup.Omission `json:"omitted,omitempty"`   // what else the cluster had
 	Whole       bool              `json:"whole"`
 	Atomicity   *backup.Atomicity `json:"atomicity,omitempty"`
 	Groups      int               `json:"groups"`
@@ -49,6 +50,7 @@ func rowOf(m backup.Manifest) backupRow {
 	row.Gaps, row.GapsUnknown, row.Whole, row.partial = m.Gaps, m.GapsUnknown, m.Whole(), m.Partial()
 	row.Unrepaired, row.Corrupt = m.Unrepaired, m.Corrupt
 	row.Unchecked = m.Unchecked
+	row.Omitted = m.Omitted
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)

@@ -38,14 +38,19 @@ original offsets, and commits the group offsets. Each object is verified before 
 corrupt one stops the restore. Existing topics must be empty. Producers can write once everything is
 restored. To resume an interrupted or refused restore, repeat it with the --id that it printed.
 
+Each topic keeps the retention that it had, also if that was a default of its cluster. Before it
+writes records, the command names what it leaves out, and each setting that will differ.
+
 It restores nothing, and exits with 3, in these cases:
   - Without --id, the newest backup may be the wrong one: it lacks records, or an older one has other
     topics, higher offsets, records of a topic that was emptied or replaced since, the group offsets
     or atomic transactions, or is of another cluster. The command names the ids to choose from.
-  - A topic's retention or compaction would delete restored records at once. Records that had expired
-    before the backup do not count. Nor do those that have expired since, if the backup is younger
-    than a quarter of the retention and others stay. Change the setting, or give --accept-loss.
-  - A group has other offsets or settings here. Give --overwrite-groups or --no-groups.
+  - A topic exists, and keeps records for less time than in the backup. Give --overwrite-settings.
+  - A topic's retention or compaction would delete restored records at once. If others stay, those
+    that had expired before the backup do not count. Nor do those that have expired since, if the
+    backup is younger than a quarter of the retention. Change the setting, or give --accept-loss.
+  - The cluster keeps groups' offsets for less time than the backed-up one did.
+  - A group has other offsets here. Give --overwrite-groups or --no-groups.
 
 Transactions that were open at the time of the backup are aborted. The command warns if it may
 restore a part of a transaction.
@@ -84,6 +89,7 @@ docs/operations/backup.md`,
 			}
 			defer client.Close()
 			opts.Topics, opts.Rename, opts.Work = args[1:], rename, w
+			opts.Omitted = w.Note
 			// When it is repeated, another one may be the newest.
 			w.Note(fmt.Sprintf("restoring backup %s; if this is interrupted or refused, repeat it with --id %s", m.ID, m.ID))
 			if m.Security != nil {
@@ -129,11 +135,12 @@ docs/operations/backup.md`,
 	f := cmd.Flags()
 	f.StringVar(&id, "id", "", restoreIDHelp)
 	f.StringToStringVar(&rename, "rename", nil, "restore a topic under another name, OLD=NEW; may be repeated")
-	f.StringArrayVar(&config, "config", nil, "override a setting of the created topics, NAME=VALUE; may be repeated")
+	f.StringArrayVar(&config, "config", nil, "override a setting of the created or overwritten topics, NAME=VALUE; may be repeated")
 	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup, or the default if nobody chose it")
+	f.BoolVar(&opts.OverwriteSettings, "overwrite-settings", false, "give topics that exist and are empty the settings of the backup")
 	f.BoolVar(&opts.NoGroups, "no-groups", false, "do not restore group offsets")
-	f.BoolVar(&opts.OverwriteGroups, "overwrite-groups", false, "replace offsets that groups have committed in this cluster")
-	f.BoolVar(&opts.AcceptLoss, "accept-loss", false, "restore although retention or compaction deletes restored records at once")
+	f.BoolVar(&opts.OverwriteGroups, "overwrite-groups", false, "replace the offsets and settings that groups have in this cluster")
+	f.BoolVar(&opts.AcceptLoss, "accept-loss", false, "restore although retention or compaction deletes restored records or offsets")
 	kafka.Bind(cmd)
 	to.Bind(cmd)
 	place.bind(cmd)
