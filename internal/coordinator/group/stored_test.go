@@ -13,7 +13,8 @@ import (
 const (
 	groupNotStored = "group: state out future members static unled pending votes joining unsynced initial newcomers delay left " +
 		"storing topics topicsKnown offsets logged kept writes join sync began stats memory"
-	classicOnly = "group: kind protocol order leader"
+	classicOnly     = "group: kind protocol order leader"
+	clientNotStored = "Client: Creator"
 )
 
 func loadRecords(records ...Record) (m *Machine, err error) {
@@ -50,7 +51,7 @@ func TestEveryFieldOfAClassicGroupIsStored(t *testing.T) {
 		}
 		m, err := loadRecords(Record{groupKey(g.name), g.record(func(x *member) []byte { return x.assignment })})
 		return *m.loaded(g.name), err
-	}, groupNotStored, "group: consumers share", "member: fresh unheard unsynced joins syncs session counted")
+	}, groupNotStored, "group: consumers share", clientNotStored, "member: fresh unheard unsynced joins syncs session counted")
 }
 
 func TestEveryFieldOfAConsumerGroupIsStored(t *testing.T) {
@@ -75,7 +76,7 @@ func TestEveryFieldOfAConsumerGroupIsStored(t *testing.T) {
 			m, err := loadRecords(g.takeUnsaved()...)
 			m.buildConsumerGroup(m.loaded(g.name), m.staged[g.name])
 			return *m.loaded(g.name), err
-		}, groupNotStored, classicOnly, "group: share",
+		}, groupNotStored, classicOnly, clientNotStored, "group: share",
 			"consumerGroup: static classics subscriptions assignor review overdue answers unsaved estimated undowngradable",
 			"consumer: settled unsaved confirmed unheard unsynced session deadline silent late",
 			"subscription: key members", "pattern: re subscriptions size matches seen")
@@ -96,9 +97,9 @@ func TestEveryFieldOfAShareGroupIsStored(t *testing.T) {
 		m, err := loadRecords(s.takeUnsaved()...)
 		newShareGroup(m, m.loaded(g.name)).restore(m.staged[g.name])
 		return *m.loaded(g.name), err
-	}, groupNotStored, classicOnly, "group: consumers",
+	}, groupNotStored, classicOnly, clientNotStored, "group: consumers",
 		"shareGroup: m g calls wake review expired newEpoch unsaved", "shareMember: session silent unheard",
-		"ledger: m group settle unsaved due pending refused planned storing retry pause checked", "slot: sent epoch refused")
+		"ledger: m group settle unsaved due pending refused planned storing retry pause checked creator", "slot: sent epoch refused")
 }
 
 func TestEveryFieldOfASealIsStored(t *testing.T) {
