@@ -77,7 +77,7 @@ const commandConnections = 5
 // warnOfLockOut says how to take back a limit under which this command may not get in again.
 func warnOfLockOut(cmd *cobra.Command, values map[string]*string) {
 	if limit := values[config.MaxPerIP]; limit != nil && config.Number(*limit) < commandConnections {
-		output.Warnf(cmd.ErrOrStderr(), "most clients, and raftsman's commands, need several connections to a node: to change %s again, connect from an address in %s, or use etcdctl",
+		output.Warnf(cmd.ErrOrStderr(), "most clients need several connections to a node; in a secured cluster that includes this command, so to change %s again, connect from an address in %s, or use etcdctl",
 			config.MaxPerIP, config.MaxPerIPOverrides)
 	}
 }
