@@ -29,8 +29,8 @@ type Options struct {
 	RunJob func(ctx context.Context, job *group.ShareJob)
 	// Metrics count what coordinators do. Default: nobody sees them.
 	Metrics *Metrics
-	// MaxWaiting bounds the requests that are not answered, joins that wait for
-	// others included; more are asked to come back. Default 20,000.
+	// MaxWaiting bounds the requests that are not answered; more are asked to come back. Those that wait
+	// for other members do not count, or one group could stop all others. Default 20,000.
 	MaxWaiting int
 }
 
@@ -47,7 +47,7 @@ type Coordinator struct {
 
 	mu       sync.Mutex
 	state    state
-	waiting  int // requests that are not answered
+	waiting  int // requests that are neither answered nor parked
 	calls    []*call
 	markings []*marking
 	removed  []group.DeletedTopic
@@ -76,6 +76,7 @@ type call struct {
 	client group.Client
 	req    kmsg.Request
 	done   Done
+	parked bool
 }
 
 // New makes a coordinator; nothing happens before Run.
@@ -96,7 +97,7 @@ func New(opts Options) *Coordinator {
 // Do takes a request that group.Machine.Handle understands. The request belongs
 // to the coordinator until done is called. Do does not block, but may call done.
 func (c *Coordinator) Do(client group.Client, req kmsg.Request, done Done) {
-	if err := c.enqueue(&call{client, req, done}); err == kerr.CoordinatorLoadInProgress {
+	if err := c.enqueue(&call{client: client, req: req, done: done}); err == kerr.CoordinatorLoadInProgress {
 		done(Loading(req))
 	} else if err != nil {
 		done(nil, err)
@@ -187,13 +188,27 @@ func (c *Coordinator) poke() {
 
 // answer settles a call.
 func (c *Coordinator) answer(x *call, resp kmsg.Response, err error) {
+	if !x.parked {
+		c.uncount()
+	}
+	x.done(resp, err)
+}
+
+// park has a call wait without a place among Options.MaxWaiting.
+func (c *Coordinator) park(x *call) {
+	if !x.parked {
+		x.parked = true
+		c.uncount()
+	}
+}
+
+func (c *Coordinator) uncount() {
 	c.mu.Lock()
-	if c.waiting--; c.waiting < 0 {
-		c.mu.Unlock()
+	defer c.mu.Unlock()
+	c.waiting--
+	if c.waiting < 0 {
 		panic("BUG: a group request was answered twice")
 	}
-	c.mu.Unlock()
-	x.done(resp, err)
 }
 
 // reloadDelay is how long a log is left alone that can't be read, or did not take what

@@ -345,6 +345,42 @@ func TestWaitingIsBounded(t *testing.T) {
 	}
 }
 
+// The joins of a group that waits for a member stop no other group, and a member cannot pile them up.
+func TestParkedJoinsStopNobody(t *testing.T) {
+	opts := options(newMemLog())
+	opts.MaxWaiting = 10
+	c, _ := start(t, opts)
+	serves(t, c)
+	if _, err := synced(t, c, "stuck", "", 1); err != nil {
+		t.Fatal(err)
+	}
+	park := func(req *kmsg.JoinGroupRequest) *asked {
+		t.Helper()
+		a := ask(c, req)
+		if err := commitCode(t, ask(c, commit("other", 1))); err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	for range 2 * opts.MaxWaiting {
+		park(join("stuck", "", 1))
+	}
+	if _, err := synced(t, c, "new", "", 1); err != nil {
+		t.Fatal(err)
+	}
+
+	again := join("stuck", "", 1)
+	again.Version = 4
+	again.MemberID = ask(c, again).wait(t).resp.(*kmsg.JoinGroupResponse).MemberID
+	first := park(again)
+	for range 4 {
+		park(again)
+	}
+	if code := first.wait(t).resp.(*kmsg.JoinGroupResponse).ErrorCode; code != kerr.RebalanceInProgress.Code {
+		t.Errorf("the oldest of a member's joins got code %d", code)
+	}
+}
+
 // The offsets of a topic that is deleted are forgotten, for good.
 func TestRemoveTopic(t *testing.T) {
 	l := newMemLog()

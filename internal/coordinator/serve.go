@@ -190,6 +190,9 @@ func (t *term) remove(topics []group.DeletedTopic) {
 
 // take carries out what the machine wants.
 func (t *term) take(fx group.Effects) {
+	for _, ref := range fx.Parked {
+		t.c.park(ref.(*call))
+	}
 	for _, r := range fx.Replies {
 		x := r.Ref.(*call)
 		if isRead(r.Resp) {

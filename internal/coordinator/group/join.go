@@ -199,7 +199,7 @@ func (m *Machine) park(g *group, x *member, w waiter) {
 	if !x.joining() {
 		g.joining++
 	}
-	x.joins = append(x.joins, w)
+	m.hold(&x.joins, w, joinError(kerr.RebalanceInProgress, x.id).reply)
 }
 
 func rebalanceTimeoutOf(req *kmsg.JoinGroupRequest) time.Duration {

@@ -57,6 +57,9 @@ func (w *Write) finish(err error) {
 // Effects are what an event leads to: replies to send, and writes to append, in
 // this order and after those of all earlier events.
 type Effects struct {
+	// Parked are the refs of requests that now wait for other members, perhaps for minutes. The budget bounds
+	// them, because a member has few. Their replies may be among these.
+	Parked  []any
 	Replies []Reply
 	Writes  []*Write
 	Jobs    []*ShareJob // may run in any order

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,11 +40,24 @@ type member struct {
 	unsynced bool // it has not sent the SyncGroup of this generation
 
 	// joins and syncs are its parked requests. There is more than one only if
-	// its client has sent the same again: all get the same answer.
+	// its client has sent the same again: the last maxParked get the same answer.
 	joins, syncs []waiter
 
 	session timer
 	counted int64 // bytes in the group's footprint
+}
+
+// maxParked bounds a member's joins, and its syncs.
+const maxParked = 4
+
+// hold adds a request to a member's joins or syncs. If those are too many, the oldest gets the refusal.
+func (m *Machine) hold(parked *[]waiter, w waiter, refusal func(waiter) Reply) {
+	if len(*parked) == maxParked {
+		m.fx.Replies = append(m.fx.Replies, refusal((*parked)[0]))
+		*parked = slices.Delete(*parked, 0, 1)
+	}
+	*parked = append(*parked, w)
+	m.fx.Parked = append(m.fx.Parked, w.ref)
 }
 
 func (x *member) joining() bool { return len(x.joins) > 0 }

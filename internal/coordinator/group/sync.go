@@ -30,7 +30,7 @@ func (m *Machine) syncGroup(w waiter, by budget.Creator, req *kmsg.SyncGroupRequ
 		m.fx.Replies = append(m.fx.Replies, g.assignment(x).reply(w))
 		return
 	}
-	x.syncs = append(x.syncs, w)
+	m.hold(&x.syncs, w, synced{err: kerr.RebalanceInProgress}.reply)
 	if x == g.leader && !g.storing {
 		m.storeAssignment(by, g, req)
 	}
