@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka"
@@ -36,10 +37,12 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, check los
 		return kafka.Errorf(kerr.UnsupportedVersion, "group configurations need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
 	}
 	brokers := b.configs(v)
+	creator, isNew := budget.CreatorOf(ctx), false
 	alter := func(set map[string]string) (map[string]string, error) {
 		next, err := brokers.AlterGroup(set, c.Change)
-		if len(set) == 0 && len(next) > 0 && len(v.GroupConfigs) >= cluster.MaxConfiguredGroups {
-			return nil, kafka.Errorf(kerr.PolicyViolation, "%d groups have configurations, which is the limit: delete those of unused groups", len(v.GroupConfigs))
+		isNew = len(set) == 0 && len(next) > 0
+		if err == nil && isNew {
+			err = b.configured.admit(creator, len(v.GroupConfigs))
 		}
 		if err == nil {
 			err = check.decide(ctx, c, check.ofGroup(c, set, next))
@@ -51,6 +54,9 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, check los
 		return b.alterError(err)
 	}
 	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, c.Ops, c.Authors, alter)
+	if err == nil && isNew {
+		b.configured.count(creator)
+	}
 	forShares := slices.ContainsFunc(c.Ops, func(op config.Op) bool { return config.ForShares(op.Name) })
 	if err != nil || !forShares || v.Level.Level < featurelevel.ShareGroups {
 		b.Store.CatchUp(ctx, rev)

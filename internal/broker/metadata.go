@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
@@ -26,10 +27,11 @@ import (
 // Broker is the node as its Kafka server sees it.
 type Broker struct {
 	Options
-	topics    topicCache
-	summaries atomic.Pointer[summaries]
-	redirects redirects
-	followers followers
+	topics     topicCache
+	summaries  atomic.Pointer[summaries]
+	redirects  redirects
+	followers  followers
+	configured configuredGroups
 }
 
 // Options configure a Broker.
@@ -55,6 +57,7 @@ type Options struct {
 	Transactions *transactions.Manager
 	ProducerIDs  *producerid.Allocator
 	Counter      *Counter
+	Clients      *fair.Table // may be nil
 	Logger       *slog.Logger
 }
 
@@ -62,6 +65,9 @@ type Options struct {
 func New(opts Options) *Broker {
 	b := &Broker{Options: opts}
 	b.followers.b = b
+	if opts.Clients != nil {
+		b.configured.shareBy(opts.Clients, opts.Store)
+	}
 	b.redirects.known, b.redirects.changed = b.whoLeads, opts.Changes.Wait
 	return b
 }

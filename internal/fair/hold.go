@@ -50,7 +50,7 @@ func (p *Pool) tryLocked(h *Hold, n int64) bool {
 func (p *Pool) missingLocked(h *Hold, n int64) int64 {
 	own := h.parts[mainPart]
 	others := p.main.Load() - own
-	return others - max(p.size-own-n, p.size/8)
+	return others - max(p.Size()-own-n, p.Size()/8)
 }
 
 // Force counts n more, whether there is room or not. It is for memory that is allocated already.

@@ -12,9 +12,10 @@ const reserveShare = 4
 // A Pool is one bounded resource. It is safe for concurrent use.
 type Pool struct {
 	*Resource
-	size, reserve int64
-	index         int       // in tallies
-	creators      *Creators // of a stored resource, which has no holds
+	size     atomic.Int64
+	reserve  int64
+	index    int       // in tallies
+	creators *Creators // of a stored resource, which has no holds
 
 	main atomic.Int64 // what is held of the size; written under mu
 
@@ -38,7 +39,8 @@ type Stats struct {
 }
 
 func newPool(r *Resource, size int64, index int) *Pool {
-	p := &Pool{Resource: r, size: size, index: index}
+	p := &Pool{Resource: r, index: index}
+	p.size.Store(size)
 	if !r.NoReserve {
 		p.reserve = max(size/reserveShare, 2)
 	}
@@ -46,10 +48,10 @@ func newPool(r *Resource, size int64, index int) *Pool {
 }
 
 // Size returns what one owner can have.
-func (p *Pool) Size() int64 { return p.size }
+func (p *Pool) Size() int64 { return p.size.Load() }
 
 // Free returns what is left of the size. It takes no lock.
-func (p *Pool) Free() int64 { return max(p.size-p.main.Load(), 0) }
+func (p *Pool) Free() int64 { return max(p.Size()-p.main.Load(), 0) }
 
 // Stats returns the pool's figures.
 func (p *Pool) Stats() Stats {
@@ -59,7 +61,7 @@ func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	stats := p.stats
-	stats.Size = p.size
+	stats.Size = p.Size()
 	stats.Waiting = len(p.line)
 	return stats
 }
@@ -116,7 +118,7 @@ func (p *Pool) besideLocked(h *Hold, n int64) (part, bool) {
 	if owned <= left-p.reserve/2 || h.client.crowd(p) <= left {
 		return reservePart, true
 	}
-	isLarge := p.Unit == Bytes && n > p.reserve/4 && n <= p.size
+	isLarge := p.Unit == Bytes && n > p.reserve/4 && n <= p.Size()
 	return largePart, isLarge && p.large == nil && owned == h.total
 }
 

@@ -10,6 +10,8 @@ type Resource struct {
 
 	// NoReserve is for a size that must not be passed.
 	NoReserve bool
+	// Optional is for something that clients work without. Its shortage is no finding of health.
+	Optional bool
 	// Grace is how long the line stands still before a larger owner gives way. Default: 250 ms.
 	Grace time.Duration
 	// Stale, if set, makes owners within a 64th of the pool of each other count as equals. A holder then
@@ -58,6 +60,15 @@ var (
 	KafkaListings = row(Resource{Name: "kafka-listings", Unit: Places, NoReserve: true})
 )
 
+// The sessions that clients keep at a node, and the memory of share sessions at a gateway. See Hold.Claim.
+var (
+	FetchSessions        = row(Resource{Name: "fetch-sessions", Unit: Places, NoReserve: true, Optional: true})
+	FetchSessionMemory   = row(Resource{Name: "fetch-session-memory", Unit: Bytes, NoReserve: true, Optional: true})
+	ShareSessions        = row(Resource{Name: "share-sessions", Unit: Places, Flag: "group.share.max.share.sessions", NoReserve: true})
+	ShareSessionMemory   = row(Resource{Name: "share-session-memory", Unit: Bytes, NoReserve: true})
+	GatewaySessionMemory = row(Resource{Name: "gateway-session-memory", Unit: Bytes, NoReserve: true})
+)
+
 const day = 24 * time.Hour
 
 // The stored state of a node (package budget). A half-life is about how long unused state stays by default.
@@ -67,6 +78,8 @@ var (
 	Producers    = row(Resource{Name: "producers", Unit: Bytes, Flag: "--max-producer-memory", HalfLife: day})
 	Shares       = row(Resource{Name: "shares", Unit: Bytes, Flag: "--max-share-memory", HalfLife: 90 * day})
 	Metadata     = row(Resource{Name: "metadata", Unit: Bytes, Flag: "--max-metadata-memory", HalfLife: 90 * day})
+	// ConfiguredGroups are the groups that have settings (package broker).
+	ConfiguredGroups = row(Resource{Name: "configured-groups", Unit: Places, HalfLife: 90 * day})
 )
 
 // The HTTP port of a node or gateway.

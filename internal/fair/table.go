@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxPools = 32
+	maxPools = 40
 	// A client without a connection stays listed for linger, while there are at most maxLingering such clients.
 	linger       = time.Minute
 	maxLingering = 1024

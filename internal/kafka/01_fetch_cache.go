@@ -7,46 +7,56 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/fair"
 )
 
-// sessionCache has the fetch sessions of all clients: at most slots of them
-// (Kafka's max.incremental.fetch.session.cache.slots), in at most so much memory.
-//
-// When there is no room a new session takes that of another one by Kafka's rules:
-// of the one that was used least recently, if that is more than two minutes ago;
-// else of the smallest that has been there for two minutes, if it has fewer
-// partitions than the new one. Else the new client gets none.
+// sessionCache has the fetch sessions of all clients. Their number (Kafka's
+// max.incremental.fetch.session.cache.slots) and their memory are shared by owner. A client that gets
+// no session fetches without one.
 type sessionCache struct {
-	slots  int
-	memory int64
-	now    func() time.Time
+	places, memory *fair.Pool // nil in a gateway, which makes no sessions
+	now            func() time.Time
 
-	mu      sync.Mutex
+	mu      sync.Mutex // held for each claim, and so in Standing and GiveWay
 	byID    map[int32]*fetchSession
-	used    int64 // bytes
+	removed []*fetchSession // for unlock to bury
+	claimed time.Time       // of the latest claim, so that Standing need not read the clock for each session
 	parts   int
 	evicted int64
 }
 
 // booking is what the cache knows of a session. It is guarded by the cache's mu.
 type booking struct {
+	cache         *sessionCache
+	place, memory fair.Hold
+
 	epoch   int32 // of the next fetch
 	size    int   // partitions
 	bytes   int64
-	created time.Time
 	touched time.Time
 	gone    bool
 }
 
-// sessionRest is how long a session must have been there, or unused, to make way.
+// sessionRest is how long a session must have been unused to make way for any other, as in Kafka.
 const sessionRest = 2 * time.Minute
 
 // sessionExpiry is how long an unused session stays although there is room. A session keeps its
 // partitions in memory, even deleted ones, and a client that crashes does not end it.
 const sessionExpiry = 3 * fetchWait
 
-func newSessionCache(slots int, memory int64, now func() time.Time) *sessionCache {
-	return &sessionCache{slots: slots, memory: memory, now: now, byID: make(map[int32]*fetchSession)}
+func newSessionCache(now func() time.Time) *sessionCache {
+	return &sessionCache{now: now, byID: make(map[int32]*fetchSession)}
+}
+
+// unlock releases mu, and then buries the sessions that were removed under it.
+func (c *sessionCache) unlock() {
+	removed := c.removed
+	c.removed = nil
+	c.mu.Unlock()
+	for _, f := range removed {
+		f.bury()
+	}
 }
 
 // add makes a session of a full fetch's partitions, whose token the fetch has. It
@@ -62,23 +72,10 @@ func (c *sessionCache) add(op *fetchOp) *fetchSession {
 		f.bytes += p.weight()
 	}
 	f.size, f.epoch = len(f.parts), 1
-	c.mu.Lock()
-	removed := c.expireLocked()
-	ok := c.roomLocked(f, &removed)
-	if ok {
-		f.created = c.now()
-		f.touched = f.created
-		for f.id == 0 || c.byID[f.id] != nil {
-			f.id = rand.Int32N(math.MaxInt32-1) + 1
-		}
-		c.byID[f.id] = f
-		c.used, c.parts = c.used+f.bytes, c.parts+f.size
-	}
-	c.mu.Unlock()
-	for _, old := range removed {
-		old.bury()
-	}
-	if !ok {
+	f.cache = c
+	f.place = c.places.Hold(op.x.client, f)
+	f.memory = c.memory.Hold(op.x.client, f)
+	if !c.book(f) {
 		return nil
 	}
 	for _, p := range f.parts {
@@ -87,54 +84,46 @@ func (c *sessionCache) add(op *fetchOp) *fetchSession {
 	return f
 }
 
-// expireLocked removes the sessions that were unused for sessionExpiry, and returns them.
-func (c *sessionCache) expireLocked() (removed []*fetchSession) {
-	oldest := c.now().Add(-sessionExpiry)
-	for _, f := range c.byID {
-		if f.touched.Before(oldest) {
-			c.removeLocked(f)
-			removed = append(removed, f)
-		}
-	}
-	return removed
-}
-
-// roomLocked removes sessions until f fits, and says whether it does.
-func (c *sessionCache) roomLocked(f *fetchSession, removed *[]*fetchSession) bool {
-	if c.slots <= 0 || f.bytes > c.memory {
+// book gives a new session its room and its id.
+func (c *sessionCache) book(f *fetchSession) bool {
+	c.mu.Lock()
+	defer c.unlock()
+	c.claimed = c.now()
+	c.expireLocked()
+	// Memory is first. A session that makes way for it also frees a place, so none does in vain.
+	if !f.memory.Claim(f.bytes) || !f.place.Claim(1) {
+		f.memory.Release()
 		return false
 	}
-	for len(c.byID) >= c.slots || c.used+f.bytes > c.memory {
-		old := c.victimLocked(f.size)
-		if old == nil {
-			return false
-		}
-		c.removeLocked(old)
-		c.evicted++
-		*removed = append(*removed, old)
+	f.touched = c.claimed
+	for f.id == 0 || c.byID[f.id] != nil {
+		f.id = rand.Int32N(math.MaxInt32-1) + 1
 	}
+	c.byID[f.id] = f
+	c.parts += f.size
 	return true
 }
 
-// victimLocked is the session that makes way for one of size partitions.
-func (c *sessionCache) victimLocked(size int) *fetchSession {
-	var stalest, smallest *fetchSession
+// expireLocked removes the sessions that were unused for sessionExpiry.
+func (c *sessionCache) expireLocked() {
+	oldest := c.claimed.Add(-sessionExpiry)
 	for _, f := range c.byID {
-		if stalest == nil || f.touched.Before(stalest.touched) {
-			stalest = f
-		}
-		old := f.touched.Sub(f.created) > sessionRest
-		if old && (smallest == nil || f.size < smallest.size || f.size == smallest.size && f.id < smallest.id) {
-			smallest = f
+		if f.touched.Before(oldest) {
+			c.removeLocked(f)
 		}
 	}
-	switch {
-	case stalest != nil && c.now().Sub(stalest.touched) > sessionRest:
-		return stalest
-	case smallest != nil && smallest.size < size:
-		return smallest
-	}
-	return nil
+}
+
+// Standing implements fair.Holder, by the cache's clock.
+func (f *fetchSession) Standing(time.Time) fair.Standing {
+	idle := f.cache.claimed.Sub(f.touched)
+	return fair.Standing{Idle: idle, Stalled: idle > sessionRest}
+}
+
+// GiveWay implements fair.Holder. The client's next fetch gets FETCH_SESSION_ID_NOT_FOUND.
+func (f *fetchSession) GiveWay(error) {
+	f.cache.evicted++
+	f.cache.removeLocked(f)
 }
 
 // resume finds the session of an incremental fetch, and counts it.
@@ -157,27 +146,19 @@ func (c *sessionCache) resume(id, epoch int32, ids bool, by sessionOwner) (*fetc
 	return f, nil
 }
 
-// grow books partitions that a session takes in.
+// grow books partitions that a session takes in. With negative amounts it cannot fail.
 func (c *sessionCache) grow(f *fetchSession, n int, bytes int64) bool {
 	c.mu.Lock()
-	defer c.mu.Unlock()
+	defer c.unlock()
 	if !f.gone {
-		if c.used+bytes > c.memory {
+		c.claimed = c.now()
+		if !f.memory.Claim(f.bytes + bytes) {
 			return false
 		}
-		c.used, c.parts = c.used+bytes, c.parts+n
+		c.parts += n
 	}
 	f.size, f.bytes = f.size+n, f.bytes+bytes
 	return true
-}
-
-func (c *sessionCache) shrink(f *fetchSession, n int, bytes int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !f.gone {
-		c.used, c.parts = c.used-bytes, c.parts-n
-	}
-	f.size, f.bytes = f.size-n, f.bytes-bytes
 }
 
 // removeOwn is remove for a client, who can end only its own sessions.
@@ -193,20 +174,20 @@ func (c *sessionCache) removeOwn(id int32, by sessionOwner) {
 // remove ends a session, if it is there.
 func (c *sessionCache) remove(id int32) {
 	c.mu.Lock()
-	f := c.byID[id]
-	if f != nil {
+	defer c.unlock()
+	if f := c.byID[id]; f != nil {
 		c.removeLocked(f)
-	}
-	c.mu.Unlock()
-	if f != nil {
-		f.bury()
 	}
 }
 
+// removeLocked must be followed by unlock.
 func (c *sessionCache) removeLocked(f *fetchSession) {
 	delete(c.byID, f.id)
 	f.gone = true
-	c.used, c.parts = c.used-f.bytes, c.parts-f.size
+	f.place.Release()
+	f.memory.Release()
+	c.parts -= f.size
+	c.removed = append(c.removed, f)
 }
 
 func (c *sessionCache) isGone(f *fetchSession) bool {
@@ -218,14 +199,9 @@ func (c *sessionCache) isGone(f *fetchSession) bool {
 // clear ends all sessions.
 func (c *sessionCache) clear() {
 	c.mu.Lock()
-	var all []*fetchSession
+	defer c.unlock()
 	for _, f := range c.byID {
 		c.removeLocked(f)
-		all = append(all, f)
-	}
-	c.mu.Unlock()
-	for _, f := range all {
-		f.bury()
 	}
 }
 

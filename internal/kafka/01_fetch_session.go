@@ -216,7 +216,7 @@ func (f *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic, version 
 	clear(f.parts[len(kept):])
 	f.parts = kept
 	f.compact()
-	c.shrink(f, n, weight)
+	c.grow(f, -n, -weight)
 }
 
 // compact gives memory back that far fewer partitions no longer need: what the

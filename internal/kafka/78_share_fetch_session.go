@@ -5,36 +5,37 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-)
 
-// What a share session and each of its partitions count against Limits.MaxSessionMemory.
-const shareSessionBytes, sharePartitionBytes = 1 << 10, 96
+	"github.com/raftsman/raftsman/internal/fair"
+)
 
 // shareKey identifies a share session. Its member includes the user, so that another user with the same
 // member id reaches neither the session nor its records.
 type shareKey struct{ group, member string }
 
-// A shareSession lives until its client closes it, or the connection that opened it ends. As in Kafka,
-// other connections may use it, and opening it again keeps the member's records.
+// A shareSession lives until its client closes it, the connection that opened it ends, or it makes way for a
+// smaller owner's. As in Kafka, other connections may use it, and opening it again keeps the member's records.
 type shareSession struct {
 	shareKey
 	all *shareSessions
 
 	// Guarded by shareSessions.mu.
-	conn       *conn         // nil once the session is closed
-	epoch      int32         // of the next request
-	last       chan struct{} // closed when the latest turn has ended
-	superseded chan struct{} // of the latest request
+	conn          *conn         // nil once the session is closed
+	epoch         int32         // of the next request
+	last          chan struct{} // closed when the latest turn has ended
+	superseded    chan struct{} // of the latest request
+	touched       time.Time     // by that request
+	booked        bool          // it has the two holds
+	place, memory fair.Hold
 
 	// These belong to the current turn.
 	order []SharePartition
 	has   map[SharePartition]bool
 	fresh []SharePartition // those of order in which the group may have no start offset yet
 	first int              // where in order the next fetch begins
-	bytes int64
 	held  heldRecords
 	bell  chan struct{}
 
@@ -44,10 +45,10 @@ type shareSession struct {
 
 // shareSessions are a server's share sessions.
 type shareSessions struct {
-	s     *Server
-	bytes atomic.Int64
+	s              *Server
+	places, memory *fair.Pool // a gateway has no places
 
-	mu    sync.Mutex
+	mu    sync.Mutex // held for each claim, and so in Standing and GiveWay
 	byKey map[shareKey]*shareSession
 }
 
@@ -68,10 +69,11 @@ func (all *shareSessions) admit(c *ShareCall) (shareTurn, error) {
 	case epoch == sessionInitial:
 		if s == nil {
 			s = &shareSession{shareKey: key, all: all, bell: make(chan struct{}, 1)}
-			if err := all.addLocked(s); err != nil {
-				return shareTurn{}, err
-			}
 		}
+		if err := s.bookLocked(c.x.client); err != nil {
+			return shareTurn{}, err
+		}
+		all.byKey[key] = s
 		s.conn, s.epoch, c.x.conn.shares = c.x.conn, 1, true
 	case s == nil || s.conn == nil:
 		return shareTurn{}, kerr.ShareSessionNotFound
@@ -82,22 +84,12 @@ func (all *shareSessions) admit(c *ShareCall) (shareTurn, error) {
 	default:
 		s.epoch = NextShareEpoch(epoch)
 	}
+	s.touched = c.arrived
 	return s.enqueueLocked(c.Superseded), nil
 }
 
 // NextShareEpoch returns the epoch of a session's next request.
 func NextShareEpoch(epoch int32) int32 { return epoch%math.MaxInt32 + 1 }
-
-func (all *shareSessions) addLocked(s *shareSession) error {
-	if shares := all.s.opts.Shares; shares != nil && len(all.byKey) >= shares.MaxSessions() {
-		return Errorf(kerr.ShareSessionLimitReached, "the node has %d share sessions: stop some consumers, or raise group.share.max.share.sessions", len(all.byKey))
-	}
-	if err := s.account(); err != nil {
-		return err
-	}
-	all.byKey[s.shareKey] = s
-	return nil
-}
 
 func (all *shareSessions) count() int {
 	all.mu.Lock()
@@ -113,11 +105,16 @@ func (all *shareSessions) disconnect(c *conn) {
 	defer all.mu.Unlock()
 	for _, s := range all.byKey {
 		if s.conn == c {
-			s.conn = nil
-			turn := s.enqueueLocked(nil)
-			releases.Go(func() { turn.run(s.release) })
+			s.closeLocked(&releases)
 		}
 	}
+}
+
+// closeLocked ends an open session without a request of its client.
+func (s *shareSession) closeLocked(releases *sync.WaitGroup) {
+	s.conn = nil
+	turn := s.enqueueLocked(nil)
+	releases.Go(func() { turn.run(s.release) })
 }
 
 func (s *shareSession) enqueueLocked(superseded chan struct{}) shareTurn {
@@ -139,7 +136,7 @@ func (t shareTurn) run(work func()) {
 	defer all.mu.Unlock()
 	if close(t.done); s.conn == nil && s.last == t.done {
 		delete(all.byKey, s.shareKey)
-		all.bytes.Add(-s.bytes)
+		s.unbookLocked()
 	}
 }
 
@@ -164,17 +161,6 @@ func (s *shareSession) release() {
 		s.forwarder.Close()
 		s.forwarder, s.via = nil, nil
 	}
-}
-
-// account counts the session's present size, unless that has grown beyond the server's limit.
-func (s *shareSession) account() error {
-	grown := int64(shareSessionBytes+len(s.group)+len(s.member)+len(s.order)*sharePartitionBytes) - s.bytes
-	if s.all.bytes.Add(grown) > s.all.s.opts.Limits.MaxSessionMemory && grown > 0 {
-		s.all.bytes.Add(-grown)
-		return Errorf(kerr.ShareSessionLimitReached, "the memory for share sessions is used up: use fewer consumers or partitions")
-	}
-	s.bytes += grown
-	return nil
 }
 
 // update adds and removes a ShareFetch's partitions. The response lists the added ones. After an error

@@ -92,9 +92,6 @@ func (s *Server) forward(ctx context.Context, x *exchange, req kmsg.Request) {
 // ClientID is that of the request's header.
 func (c *Call) ClientID() string { return c.x.clientID }
 
-// Client is whose request it is.
-func (c *Call) Client() *fair.Client { return c.x.client }
-
 // OnGiveWay sets what answers the request early when another owner needs its memory. yield must not block, and
 // may be called after the answer. Without it, or if the request stays unanswered, the connection is closed.
 func (c *Call) OnGiveWay(yield func()) { c.x.lease.onGiveWay(yield) }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -34,9 +33,6 @@ func (c *ShareCall) forward(ctx context.Context) error {
 
 // ClientID is that of the request's header.
 func (c *ShareCall) ClientID() string { return c.x.clientID }
-
-// Client is whose request it is.
-func (c *ShareCall) Client() *fair.Client { return c.x.client }
 
 // Partitions are those of the session. The caller must not change them.
 func (c *ShareCall) Partitions() []SharePartition { return c.session.order }

@@ -276,11 +276,11 @@ func New(opts Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m, began: time.Now(),
-		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.SessionClock),
+		sessions: newSessionCache(opts.SessionClock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
 	}
-	s.openPools()
 	s.shareSessions = shareSessions{s: s, byKey: map[shareKey]*shareSession{}}
+	s.openPools()
 	if err := m.registered.Register(opts.Registerer, append(s.memoryMetrics(), s.newShareMetrics()...)...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
@@ -299,6 +299,7 @@ func (s *Server) openPools() {
 		s.newcomers = table.NewPool(fair.GatewayNewcomers, newcomers)
 		s.requests = table.NewPool(fair.GatewayRequests, limits.MaxRequestMemory)
 		s.responses = table.NewPool(fair.GatewayResponses, limits.MaxResponseMemory)
+		s.shareSessions.memory = table.NewPool(fair.GatewaySessionMemory, limits.MaxSessionMemory)
 		return
 	}
 	s.connections = table.NewPool(fair.KafkaConnections, places)
@@ -306,6 +307,12 @@ func (s *Server) openPools() {
 	s.requests = table.NewPool(fair.KafkaRequests, limits.MaxRequestMemory)
 	s.responses = table.NewPool(fair.KafkaResponses, limits.MaxResponseMemory)
 	s.listings = table.NewPool(fair.KafkaListings, maxListings)
+	s.sessions.places = table.NewPool(fair.FetchSessions, int64(limits.MaxFetchSessions))
+	s.sessions.memory = table.NewPool(fair.FetchSessionMemory, limits.MaxSessionMemory)
+	s.shareSessions.memory = table.NewPool(fair.ShareSessionMemory, limits.MaxSessionMemory)
+	if shares := s.opts.Shares; shares != nil {
+		s.shareSessions.places = table.NewPool(fair.ShareSessions, int64(shares.MaxSessions()))
+	}
 }
 
 func (s *Server) now() time.Time { return s.opts.Clock() }

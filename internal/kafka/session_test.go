@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -301,46 +300,38 @@ func TestFetchSessionPipelined(t *testing.T) {
 	}
 }
 
-// Which session makes way, by Kafka's rules.
 func TestFetchSessionEviction(t *testing.T) {
-	var mu sync.Mutex
-	now := time.Unix(1_700_000_000, 0)
-	clock := func() time.Time { mu.Lock(); defer mu.Unlock(); return now }
-	advance := func(d time.Duration) { mu.Lock(); now = now.Add(d); mu.Unlock() }
-	r := newRig(t, func(o *Options) { o.Clock, o.Limits.MaxFetchSessions = clock, 2 })
-	info := r.back.mustCreate("t", 4)
-	start := func(indexes ...int32) *sessionClient {
-		s := &sessionClient{c: r.dial(), version: 12}
-		s.fetch(readTopic("t", info.ID, 0, indexes...), nil, nil)
+	var elapsed atomic.Int64
+	r := newRig(t, func(o *Options) {
+		o.SessionClock = func() time.Time { return time.Unix(0, elapsed.Add(1)) }
+		o.Limits.MaxFetchSessions = 4
+	})
+	info := r.back.mustCreate("t", 1)
+	start := func(clientID string) *sessionClient {
+		s := &sessionClient{c: r.dial(), version: 12, epoch: 1}
+		req := fetchReq("t", info.ID, 0, 0)
+		req.SessionEpoch, req.MaxWaitMillis = sessionInitial, 0
+		resp, _ := s.c.receive(req, s.c.sendAs(clientID, req, s.version))
+		s.id = resp.(*kmsg.FetchResponse).SessionID
 		return s
 	}
 	alive := func(s *sessionClient) bool { return s.fetch(nil, nil, nil).ErrorCode == 0 }
-	small, large := start(0), start(0, 1)
-	if s := start(0, 1, 2); s.id != 0 {
-		t.Fatal("a young session made way")
+	small, busy, idle, other := start("small"), start("large"), start("large"), start("large")
+	if start("large").id != 0 || !alive(busy) {
+		t.Fatal("a session made way for the largest owner")
 	}
-	advance(sessionRest + time.Second)
-	if !alive(large) {
-		t.Fatal("no room was wanted")
+	if start("new").id == 0 {
+		t.Fatal("a new owner got no session")
 	}
-	if s := start(3); s.id == 0 { // small is stale
-		t.Fatal("a stale session did not make way")
-	} else if alive(small) || !alive(large) {
-		t.Fatal("another one than the stale one made way")
-	} else {
-		small = s
+	wantCode(t, "the largest owner's idlest session", idle.fetch(nil, nil, nil).ErrorCode, kerr.FetchSessionIDNotFound)
+	if start("new").id != 0 || !alive(small) {
+		t.Fatal("a session made way for an owner that would be no smaller")
 	}
-	advance(sessionRest / 2)
-	alive(small)
-	advance(sessionRest/2 + time.Second)
-	alive(small)
-	alive(large)
-	if s := start(0); s.id != 0 {
-		t.Fatal("one made way for another that is no larger")
+	elapsed.Add(int64(sessionRest))
+	if !alive(busy) || !alive(other) || start("large").id == 0 {
+		t.Fatal("an unused session did not make way for the largest owner")
 	}
-	if s := start(0, 1); s.id == 0 || alive(small) || !alive(large) {
-		t.Fatal("the smallest did not make way for a larger one")
-	}
+	testwait.True(t, "only live sessions watch", func() bool { return r.back.part("t", 0).watched() == 4 })
 }
 
 func TestAbandonedFetchSessionExpires(t *testing.T) {
@@ -369,8 +360,8 @@ func TestFetchSessionMemory(t *testing.T) {
 	wantCode(t, "grows", s.fetch(readTopic("t", info.ID, 0, 4, 5, 6), nil, nil).ErrorCode, nil)
 	wantCode(t, "shrinks and grows", s.fetch(readTopic("t", info.ID, 0, 7, 8, 9), forgetTopic("t", info.ID, 0, 1, 2, 3, 4), nil).ErrorCode, nil)
 	wantCode(t, "too many", s.fetch(readTopic("t", info.ID, 0, 10, 11, 12, 13, 14, 15, 16), nil, nil).ErrorCode, kerr.FetchSessionIDNotFound)
-	if n, parts, _ := r.srv.sessions.counts(); n != 0 || parts != 0 || r.srv.sessions.used != 0 {
-		t.Errorf("%d sessions with %d partitions in %d bytes are left", n, parts, r.srv.sessions.used)
+	if n, parts, _ := r.srv.sessions.counts(); n != 0 || parts != 0 || r.srv.sessions.memory.Stats().Used != 0 {
+		t.Errorf("%d sessions with %d partitions in %d bytes are left", n, parts, r.srv.sessions.memory.Stats().Used)
 	}
 	s.id, s.epoch = 0, 0
 	if resp := s.fetch(readTopic("t", info.ID, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), nil, nil); resp.SessionID != 0 || len(resp.Topics[0].Partitions) != 12 {

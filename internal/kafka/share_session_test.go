@@ -129,7 +129,47 @@ func TestShareSessionRefusals(t *testing.T) {
 	step("closed", shareFetchReq("a", -1, id), kerr.ShareSessionNotFound)
 	step("third with room", shareFetchReq("c", 0, id), nil)
 	c.nc.Close()
-	testwait.True(t, "the sessions to end", func() bool { return r.srv.shareSessions.count() == 0 && r.srv.shareSessions.bytes.Load() == 0 })
+	testwait.True(t, "the sessions to end", func() bool { return r.srv.shareSessions.count() == 0 && r.srv.shareSessions.memory.Stats().Used == 0 })
+}
+
+func TestShareSessionMakesWay(t *testing.T) {
+	full := map[string]func(*Options){
+		"places": func(*Options) {},
+		"memory": func(o *Options) { o.Limits.MaxSessionMemory = 5 * shareSessionBytes / 2 },
+	}
+	for name, limit := range full {
+		t.Run(name, func(t *testing.T) {
+			shares := new(endlessShares)
+			shares.empty.Store(true)
+			r := newRig(t, func(o *Options) {
+				shares.serve(o)
+				limit(o)
+			})
+			r.back.mustCreate("t", 1)
+			step := func(clientID, member string, epoch int32, want *kerr.Error) {
+				t.Helper()
+				c, req := r.dial(), shareFetchReq(member, epoch, topicID(r, "t"), 0)
+				resp, _ := c.receive(req, c.sendAs(clientID, req, 2))
+				wantCode(t, member, resp.(*kmsg.ShareFetchResponse).ErrorCode, want)
+			}
+			step("large", "busy", 0, nil)
+			step("large", "idle", 0, nil)
+			parked, req := r.dial(), shareFetchReq("idle", 1, topicID(r, "t"))
+			req.MaxWaitMillis = 300_000
+			sent := parked.send(req, 2)
+			testwait.True(t, "the fetch to park", func() bool { return shares.attempts.Load() == 3 })
+			step("large", "busy", 1, nil)
+			step("large", "third", 0, kerr.ShareSessionLimitReached)
+
+			step("small", "new", 0, nil)
+			parked.receive(req, sent)
+			testwait.True(t, "the release", func() bool { return shares.releases.Load() == 1 })
+			step("large", "idle", 2, kerr.ShareSessionNotFound)
+			step("large", "idle", 0, kerr.ShareSessionLimitReached)
+			step("large", "busy", 2, nil)
+			step("small", "new", 1, nil)
+		})
+	}
 }
 
 func TestShareFetchLimitsAndRotation(t *testing.T) {
@@ -209,8 +249,8 @@ func FuzzShareSession(f *testing.F) {
 			return
 		}
 		serveBytes(s, append(frameOf(shareFetchReq("m", 0, topic.ID, 0), 2, 1), data...))
-		if responses := s.responses.Stats().Used; responses != 0 || s.shareSessions.bytes.Load() != 0 {
-			t.Errorf("%d bytes of responses and %d of sessions are still counted", responses, s.shareSessions.bytes.Load())
+		if responses := s.responses.Stats().Used; responses != 0 || s.shareSessions.memory.Stats().Used != 0 {
+			t.Errorf("%d bytes of responses and %d of sessions are still counted", responses, s.shareSessions.memory.Stats().Used)
 		}
 	})
 }

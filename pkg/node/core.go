@@ -265,7 +265,7 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns, MaxReplicasStrict: c.MaxReplicasStrict,
 		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
 		Monitor: n.monitor, Groups: n.groups, Transactions: n.transactions, ProducerIDs: n.producerIDs, Logger: n.log,
-		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers), Counter: counter,
+		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers), Counter: counter, Clients: n.clients,
 	})
 	n.onStop("broker", quietly(n.broker.Close))
 	n.admin = admin.New(admin.Options{

@@ -126,10 +126,10 @@ func (s *neighbourStage) pool(resource string) (f poolFigures) {
 				own.WriteString(line)
 			}
 		}
-		f.size += sumSeries(own.String(), "raftsman_shared_size")
-		f.used += sumSeries(own.String(), "raftsman_shared_used")
+		f.size += sumSeries(own.String(), "raftsman_pool_size")
+		f.used += sumSeries(own.String(), "raftsman_pool_used")
 		for _, name := range []string{"waits", "evictions", "refusals"} {
-			f.shortages += sumSeries(own.String(), "raftsman_shared_"+name+"_total")
+			f.shortages += sumSeries(own.String(), "raftsman_pool_"+name+"_total")
 		}
 	}
 	if f.err == nil && f.size == 0 {
