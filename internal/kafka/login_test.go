@@ -185,7 +185,7 @@ func TestTimeBeforeLoginIsBounded(t *testing.T) {
 		secure(false)(o)
 		o.Limits.LoginTimeout = 50 * time.Millisecond
 	})
-	r.refused()
+	r.dial().closed()
 	// Requests that need no login do not prolong it.
 	chatty := r.dial()
 	testwait.True(t, "the connection ends", func() bool {

@@ -59,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 			Name: prefix + "requests_total", Help: "Requests read."}, []string{"api"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    prefix + "request_duration_seconds",
-			Help:    "From the request's first byte to the response's last; includes waits for memory, quotas and a fetch's data.",
+			Help:    "From the request's first byte to the response's last; includes waits for memory and for a fetch's data, but not for a quota.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16)}, []string{"api"}),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "partition_errors_total",

@@ -206,7 +206,7 @@ func TestFetchBacklog(t *testing.T) {
 	}
 }
 
-// Without memory for a batch the fetch waits, whatever its max_wait, and loads nothing meanwhile.
+// Without memory for a batch the fetch waits, whatever its max_wait, and holds nothing meanwhile.
 func TestFetchBacklogWithoutMemory(t *testing.T) {
 	const limit = 100 << 10
 	r := newRig(t, func(o *Options) { o.Limits.MaxResponseMemory = limit })
@@ -219,8 +219,8 @@ func TestFetchBacklogWithoutMemory(t *testing.T) {
 	c := r.dial()
 	c.send(req, 12)
 	r.awaitLine(r.srv.responses, 1)
-	if peak := r.srv.responses.Stats().Peak; part.lentCount() > 0 || peak > limit {
-		t.Errorf("%d reads are held, and the peak is %d", part.lentCount(), peak)
+	if peak := r.srv.responses.Stats().Peak; part.outstanding() > 0 || peak > limit {
+		t.Errorf("%d reads are held, and the peak is %d", part.outstanding(), peak)
 	}
 	hog.Release()
 	if resp, _ := c.receive(req, 1); len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) == 0 {

@@ -59,6 +59,7 @@ func (c *conn) awaitTurn(h *requestHead) (*turn, error) {
 		t.refund()
 		return nil, err
 	}
+	h.arrived = c.srv.now() // a quota at work is no latency, and must not fire its alert
 	return t, nil
 }
 

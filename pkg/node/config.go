@@ -230,8 +230,8 @@ type Config struct {
 	// 1,048,588, as in Kafka; at most 64 MiB.
 	MessageMaxBytes int32
 	// KafkaMaxRequestMemory bounds the bytes of all Kafka clients' requests in
-	// flight together (--kafka-max-request-memory). A request waits unread until
-	// it fits. Default 512 MiB; at least 1 MiB.
+	// flight together (--kafka-max-request-memory). When they are used up, requests
+	// wait unread. Default 512 MiB; at least 1 MiB.
 	KafkaMaxRequestMemory int64
 	// KafkaMaxResponseMemory bounds the bytes of all responses that clients have
 	// not taken yet (--kafka-max-response-memory). Fetches get less as it fills

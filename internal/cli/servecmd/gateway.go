@@ -99,7 +99,7 @@ Beyond loopback a gateway must have a certificate, or be told --insecure.`,
 	f.StringVar(&c.Etcd.User, "etcd-user", "", "etcd user, as NAME or NAME:PASSWORD")
 	f.StringVar(&c.Etcd.PasswordFile, "etcd-password-file", "", "file with the etcd user's password")
 	f.IntVar(&g.limits.MaxConnections, "kafka-max-connections", 10_000, "maximum client connections; further ones are refused")
-	f.Int64Var(&g.limits.MaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits")
+	f.Int64Var(&g.limits.MaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; when they are used up, requests wait unread")
 	f.Int64Var(&g.limits.MaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of node responses that clients have not read yet; a response waits until it fits")
 	flagvalue.Sizes(f, "http-max-request-bytes", "kafka-max-request-memory", "kafka-max-response-memory")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")

@@ -126,7 +126,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "default replication factor of a new topic; 0: three, or fewer until the cluster has three nodes")
 	f.BoolVar(&c.RaiseTwoReplicas, "raise-two-replicas", false, "give three replicas to a topic that is created with two, which would not survive the loss of a node (raise.two.replicas.enable)")
 	f.Int32Var(&c.MessageMaxBytes, "message-max-bytes", 1_048_588, "default max.message.bytes of topics")
-	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits; the default is lower with little memory")
+	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; when they are used up, requests wait unread; the default is lower with little memory")
 	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of Kafka responses that clients have not read yet; fetches shrink as it fills; the default is lower with little memory")
 	f.Int64Var(&c.MemoryLimit, "memory-limit", 0, "bytes of memory that caches, budgets and max-replicas are derived from; 0: the container's limit, or else the machine's memory")
 	f.Int64Var(&c.MaxGroupMemory, "max-group-memory", 0, "bytes for consumer groups, their members and offsets; 0: 1/6 of memory-limit")
