@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -125,6 +126,14 @@ func (b *Budget) SetShare(fraction float64) {
 
 // Used returns the bytes that are counted.
 func (b *Budget) Used() int64 { return b.used.Load() }
+
+// Limit returns the bytes that the budget has at most.
+func (b *Budget) Limit() int64 {
+	if b == nil {
+		return math.MaxInt64
+	}
+	return b.limit.Load()
+}
 
 // Reserve returns the least size of one reserve.
 func (b *Budget) Reserve() int64 {

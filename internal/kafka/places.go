@@ -23,7 +23,7 @@ const connectionBytes = 32 << 10
 // minProgress is how many bytes tell a slow link from a stalled request.
 const minProgress = 1 << 10
 
-// newcomerShare is the divisor that makes the number of newcomers of Limits.MaxConnections.
+// newcomerShare is the divisor that makes the number of newcomers of that of places.
 const newcomerShare = 64
 
 var errFull = errors.New("too many connections are open")
@@ -135,7 +135,7 @@ func (s *Server) noteFull(c *conn) {
 	largest, held := s.connections.Largest()
 	jobs.Connections.Note(s.opts.Board, s, fmt.Errorf("the Kafka port is at its limit, with %d open, %d of them by %v", open, held, largest))
 	if s.noise.allow("limit") {
-		s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", open, "limit", s.opts.Limits.MaxConnections,
+		s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", open, "limit", s.connections.Size(),
 			"largest_owner", largest.String(), "its_connections", held)
 	}
 }

@@ -31,6 +31,9 @@ func TestStalledConnectionGivesWay(t *testing.T) {
 		ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 0)
 		return c
 	}
+	if size := r.srv.connections.Size(); size != 2 {
+		t.Errorf("the budget has room for 2 connections, and their pool for %d", size)
+	}
 	idle, stalled := served(r.dial()), served(r.dial())
 	r.refused()
 	stalled.write(frameOf(kmsg.NewPtrMetadataRequest(), 9, 1)[:10])

@@ -292,7 +292,7 @@ func New(opts Options) (*Server, error) {
 // openPools makes the pools of a node's or a gateway's port.
 func (s *Server) openPools() {
 	table, limits := s.opts.Clients, &s.opts.Limits
-	places := int64(limits.MaxConnections)
+	places := min(int64(limits.MaxConnections), limits.Connections.Limit()/connectionBytes)
 	newcomers := max(places/newcomerShare, 8)
 	if s.opts.Forward != nil {
 		s.connections = table.NewPool(fair.GatewayConnections, places)

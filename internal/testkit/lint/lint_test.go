@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"internal/cluster/seed", "internal/clientlist", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
 	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group"},
-	{"internal/losses"},
+	{"internal/losses", "internal/kafka/hostlimit"},
 	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers", "internal/replica/partition/remote", "internal/storage/objstore"},
 	{"internal/storage/lineage", "internal/httpapi/owner", "internal/auth/access", "internal/registry/catalog"},
