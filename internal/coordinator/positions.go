@@ -12,9 +12,9 @@ func (c *Coordinator) Positions(ctx context.Context) []group.Position {
 	return inspect(ctx, c, (*group.Machine).Positions)
 }
 
-// Assignments is like Positions, for the members' partitions.
-func (c *Coordinator) Assignments(ctx context.Context) map[group.Assignment]string {
-	return inspect(ctx, c, (*group.Machine).Assignments)
+// Readers is like Positions, for all that the groups read.
+func (c *Coordinator) Readers(ctx context.Context) []group.Reader {
+	return inspect(ctx, c, (*group.Machine).Readers)
 }
 
 func inspect[T any](ctx context.Context, c *Coordinator, f func(*group.Machine) T) (none T) {

@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -80,12 +82,12 @@ func (s *Set[C]) Of(index int32) *Running[C] {
 	return s.running[index]
 }
 
-// All returns the coordinators that run on this node.
+// All returns the coordinators that run on this node, in the order of their partitions.
 func (s *Set[C]) All() (all []C) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range s.running {
-		all = append(all, r.Coordinator)
+	for _, index := range slices.Sorted(maps.Keys(s.running)) {
+		all = append(all, s.running[index].Coordinator)
 	}
 	return all
 }

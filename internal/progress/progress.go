@@ -1,8 +1,9 @@
 // Package progress says whether a group keeps up with its topics. A coordinator feeds a [Tracker] with the
 // lag that it measures, and clients put the resulting [Topic] reports into words.
 //
-// A group gets the worst verdict of the topics that the client may describe. Transaction markers, aborted
-// records, and jobs that are in flight or in a back-off do not count as waiting.
+// A group gets the worst verdict of the topics that the client may describe. It is keeping up only if every partition
+// of those topics shows that. Deleted and aborted records, transaction markers, and jobs that are in flight or in a
+// back-off do not count as waiting.
 //
 // No verdict has a threshold in records, because a lag of 10,000 is nothing for one group and a day's work for another.
 // A partition is behind if the group takes longer than its commit interval to reach what was the end. A trend counts
@@ -39,7 +40,7 @@ func (v Verdict) rank() int {
 type Topic struct {
 	Name       string  `json:"topic"`
 	Verdict    Verdict `json:"verdict"`
-	LagSeconds float64 `json:"lag_seconds"` // the age of the oldest unread record
+	LagSeconds float64 `json:"lag_seconds"` // for how long the oldest unread record has waited
 	// Seconds is for how long the group has been stalled, or in how long it will have caught up.
 	Seconds float64 `json:"seconds,omitempty"`
 	// Partition is the one at fault, if the group is behind. Member is assigned to it, or empty.
@@ -53,12 +54,33 @@ type Topic struct {
 	Deleted  int `json:"deleted_partitions,omitempty"`
 	// Blocked says that the stalled partition has an open transaction at the group's offset.
 	Blocked bool `json:"blocked,omitempty"`
-	// Abandoned says that the group's members read only other topics.
+	// Unassigned says that the members subscribe to the topic, but none has the partition.
+	Unassigned bool `json:"unassigned,omitempty"`
+	// Steady says that the group is too far behind, although its backlog does not grow.
+	Steady bool `json:"steady,omitempty"`
+	// Abandoned says that the group's members read only other topics, and that it is no longer active in this one.
 	Abandoned bool `json:"abandoned,omitempty"`
+	// Impossible is the first partition with such an offset.
+	Impossible *Impossible `json:"impossible,omitempty"`
+	// Gaps follow the group's offsets, by partition. They are no lag.
+	Gaps map[int32]Gap `json:"gaps,omitempty"`
 
 	// Only on request: the lag in records and in seconds, and the latter for each partition that has some.
 	History trend.History     `json:"history,omitempty"`
 	Ages    map[int32]float64 `json:"ages,omitempty"`
+}
+
+// Impossible is a committed offset that the group cannot have reached by reading.
+type Impossible struct {
+	Partition int32 `json:"partition"`
+	Offset    int64 `json:"offset"`
+	End       int64 `json:"end"` // when it was last below Offset
+}
+
+// Gap is a range of offsets without a record for consumers. It does not include To.
+type Gap struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
 }
 
 // Summary reports on a group in all of its topics.
@@ -97,12 +119,23 @@ func Summarize(topics []Topic) *Summary {
 	for _, t := range topics {
 		s.LagSeconds = max(s.LagSeconds, t.LagSeconds)
 	}
-	if deleted := names(topics, func(t Topic) bool { return t.Deleted > 0 }); deleted != "" {
-		s.Warning = "records of " + deleted + " were deleted before the group had committed them"
-	} else if expiring := names(topics, func(t Topic) bool { return t.Expiring > 0 }); expiring != "" {
-		s.Warning = "retention is about to delete unread records of " + expiring + ": raise it, or speed up the group"
-	}
+	s.Warning = warning(topics)
 	return s
+}
+
+func warning(topics []Topic) string {
+	var all []string
+	if i := slices.IndexFunc(topics, func(t Topic) bool { return t.Impossible != nil }); i >= 0 {
+		at := topics[i].Impossible
+		all = append(all, fmt.Sprintf("it has committed offset %d in %s/%d, which ended at %d: reset the group's offsets, or it may skip records",
+			at.Offset, topics[i].Name, at.Partition, at.End))
+	}
+	if deleted := names(topics, func(t Topic) bool { return t.Deleted > 0 }); deleted != "" {
+		all = append(all, "records of "+deleted+" were deleted before the group had committed them")
+	} else if expiring := names(topics, func(t Topic) bool { return t.Expiring > 0 }); expiring != "" {
+		all = append(all, "retention is about to delete unread records of "+expiring+": raise it, or speed up the group")
+	}
+	return strings.Join(all, "; ")
 }
 
 func names(topics []Topic, chosen func(Topic) bool) string {
@@ -126,15 +159,18 @@ func (t Topic) reason() string {
 		return fmt.Sprintf("records have waited for %s behind an open transaction in %s", units.SpanSeconds(t.Seconds), where)
 	} else if t.Member != "" {
 		where += ", which " + t.Member + " reads"
+	} else if t.Unassigned {
+		where += ", which is assigned to no member"
+	}
+	if t.Verdict == KeepingUp || t.Steady {
+		return fmt.Sprintf("it reads as fast as records arrive, but stays %s behind in %s", units.SpanSeconds(t.LagSeconds), where)
 	}
 	switch t.Verdict {
 	case Stalled:
 		return fmt.Sprintf("records have waited for %s without progress in %s", units.SpanSeconds(t.Seconds), where)
 	case FallingBehind:
 		return "records have arrived faster than it reads them, most of all in " + where
-	case CatchingUp:
-		return fmt.Sprintf("it needs about %s at this rate, and is furthest behind in %s", units.SpanSeconds(t.Seconds), where)
 	default:
-		return fmt.Sprintf("it reads as fast as records arrive, but stays %s behind in %s", units.SpanSeconds(t.LagSeconds), where)
+		return fmt.Sprintf("it needs about %s at this rate, and is furthest behind in %s", units.SpanSeconds(t.Seconds), where)
 	}
 }

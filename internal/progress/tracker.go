@@ -21,26 +21,10 @@ const (
 	minStall, maxStall = 40 * time.Second, 20 * time.Minute
 	// minWindow is the least time over which a change of the lag counts.
 	minWindow = 15 * time.Second
+	// A group is not keeping up if a record may have waited for maxWait. A report can be a minute old, so no
+	// record has then waited for five minutes.
+	maxWait = 4 * time.Minute
 )
-
-// Observation is where a group is in a partition.
-type Observation struct {
-	Partition int32
-	Member    string
-	// Subscribed says that a member reads the topic.
-	Subscribed bool
-	Missing    bool // no leader has responded, so the offsets are unset
-	// Uncommitted says that the group has no offset. Position then is the end when it was first observed.
-	// Earlier records may be unread too. They count in the chart and the estimate, but decide no verdict.
-	Uncommitted                 bool
-	Position, End, Lag, Earlier int64
-	// Waiting says that a record follows Position. Transaction markers and aborted records are none.
-	Waiting  bool
-	Blocked  bool          // by an open transaction
-	Age      time.Duration // of that record
-	Expiring bool
-	Deleted  bool // the records after Position are gone
-}
 
 // Tracker judges one group. Its zero value has observed nothing. It is not safe for concurrent use.
 type Tracker struct{ topics map[string]*topic }
@@ -49,10 +33,12 @@ type topic struct {
 	partitions map[int32]*partition
 	report     Topic
 	lags       trend.Series
+	initial    int32 // partitions at the first observation
 
 	waiting    time.Time        // since when records have waited for any commit
 	waits      [8]time.Duration // for the last commits
 	subscribed bool
+	active     bool
 
 	// The trend is the last change of the lag that was too large for a commit to explain.
 	window     time.Time // since when the next one is measured
@@ -61,36 +47,23 @@ type topic struct {
 	shrinking  float64 // records a second
 }
 
-type partition struct {
-	Observation
-	stuck time.Time // since when a record has waited at Position
-	busy  time.Time // when it last moved while it was behind
-
-	// In a lap, the group reads up to what was the end when the lap began.
-	goal                 int64
-	lap, lastLap         time.Time // when they began
-	late, behind, judged bool      // late is about this lap; behind also about the one before
-
-	windowLag, windowEnd int64
-}
-
-// Baseline returns the Position of an earlier observation without a commit.
-func (tr *Tracker) Baseline(topic string, index int32) (int64, bool) {
-	if t := tr.topics[topic]; t != nil && t.partitions[index] != nil && t.partitions[index].Uncommitted {
-		return t.partitions[index].Position, true
+// HasCommits reports whether a group has an offset in some topic.
+func HasCommits(all map[string][]Observation) bool {
+	for _, observed := range all {
+		if slices.ContainsFunc(observed, func(o Observation) bool { return !o.Uncommitted }) {
+			return true
+		}
 	}
-	return 0, false
+	return false
 }
 
 // Observe takes all of the group's partitions, by topic. Each topic's history keeps up to limit samples.
 func (tr *Tracker) Observe(now time.Time, all map[string][]Observation, limit int) {
 	topics, busy := make(map[string]*topic, len(all)), make(map[string]time.Time)
-	var members, commits bool
-	for _, observed := range all {
-		commits = commits || slices.ContainsFunc(observed, func(o Observation) bool { return !o.Uncommitted })
-	}
+	commits := HasCommits(all)
+	var members bool
 	for name, observed := range all {
-		t := cmp.Or(tr.topics[name], &topic{window: now})
+		t := cmp.Or(tr.topics[name], &topic{window: now, initial: int32(len(observed))})
 		t.observe(now, name, observed, commits, limit)
 		members = members || t.subscribed
 		for _, p := range t.partitions {
@@ -101,8 +74,12 @@ func (tr *Tracker) Observe(now time.Time, all map[string][]Observation, limit in
 		topics[name] = t
 	}
 	for _, t := range topics {
-		if t.report.Abandoned = members && !t.subscribed; commits {
+		if commits {
 			t.judge(now, busy)
+			t.verifyKeepingUp()
+		}
+		if members && !t.subscribed {
+			t.judgeUnsubscribed()
 		}
 	}
 	tr.topics = topics
@@ -116,7 +93,9 @@ func (tr *Tracker) Reports(details bool) (all []Topic) {
 		if details {
 			r.History, r.Ages = slices.Clone(t.lags.History()), make(map[int32]float64)
 			for index, p := range t.partitions {
-				r.Ages[index] = p.Age.Seconds()
+				if !p.Missing {
+					r.Ages[index] = p.Age.Seconds()
+				}
 			}
 		}
 		all = append(all, r)
@@ -137,30 +116,28 @@ func (t *topic) observe(now time.Time, name string, observed []Observation, comm
 	if subscribed := slices.ContainsFunc(observed, func(o Observation) bool { return o.Subscribed }); subscribed != t.subscribed {
 		t.subscribed, t.waiting, t.waits = subscribed, time.Time{}, [8]time.Duration{} // a time without members is no interval
 	}
+	t.active = slices.ContainsFunc(observed, func(o Observation) bool { return o.Active })
 	var lag int64
 	var moved, waiting bool
 	interval := t.interval()
 	for _, o := range observed {
+		p := before[o.Partition]
 		if o.Missing {
 			r.Verdict, r.Why = Unknown, "a partition's leader has not reported its end"
+			if p != nil { // an election must not shorten a wait
+				p.Missing = true
+				t.partitions[o.Partition] = p
+			}
 			continue
 		}
-		if !o.Waiting {
-			o.Lag = 0
+		if p == nil {
+			p = newPartition(now, o)
 		}
-		p := before[o.Partition]
-		if p == nil || o.Position < p.Position || o.Uncommitted != p.Uncommitted { // as after a reset
-			moved = moved || p != nil
-			p = &partition{Observation: o, goal: o.End, lap: now, windowLag: o.Lag, windowEnd: o.End}
-		}
-		moved, waiting = moved || o.Position > p.Position, waiting || o.Waiting
-		p.observe(now, o, interval)
+		moved = p.observe(now, o, interval) || moved
+		waiting = waiting || o.Waiting
+		lag += p.Lag + p.Earlier
 		t.partitions[o.Partition] = p
-		if lag, r.LagSeconds = lag+o.Lag+o.Earlier, max(r.LagSeconds, p.Age.Seconds()); o.Deleted {
-			r.Deleted++
-		} else if o.Expiring && p.behind {
-			r.Expiring++
-		}
+		r.add(p)
 	}
 	if !commits { // it may read without ever committing
 		r = Topic{Name: name, Verdict: Unknown, Why: "it has committed no offsets"}
@@ -185,19 +162,22 @@ func since(began, now time.Time, waiting, moved bool) time.Time {
 	return began
 }
 
-func (p *partition) observe(now time.Time, o Observation, interval time.Duration) {
-	moved := o.Position > p.Position
-	if p.Observation, p.stuck = o, since(p.stuck, now, o.Waiting, moved); moved && p.behind {
-		p.busy = now
+// add counts a partition in everything but the verdict.
+func (r *Topic) add(p *partition) {
+	r.LagSeconds = max(r.LagSeconds, p.Age.Seconds())
+	if p.Deleted {
+		r.Deleted++
+	} else if p.Expiring && p.behind {
+		r.Expiring++
 	}
-	if o.End-o.Lag >= p.goal {
-		p.behind, p.late, p.judged, p.goal, p.lastLap, p.lap = p.late && o.Waiting, false, true, o.End, p.lap, now
-	} else if now.Sub(p.lap) >= interval+slack {
-		p.behind, p.late, p.judged = true, true, true
+	if p.impossible() && r.Impossible == nil {
+		r.Impossible = &Impossible{Partition: p.Partition, Offset: p.Committed, End: p.beyond.end}
 	}
-	// Producers set the timestamps. The record was stored after the last lap began, and before it began to wait.
-	if p.Age = min(p.Age, now.Sub(p.lastLap)); o.Waiting {
-		p.Age = max(p.Age, now.Sub(p.stuck))
+	if p.gap.To > p.gap.From {
+		if r.Gaps == nil {
+			r.Gaps = make(map[int32]Gap)
+		}
+		r.Gaps[p.Partition] = p.gap
 	}
 }
 
@@ -208,13 +188,17 @@ func (t *topic) judge(now time.Time, busy map[string]time.Time) {
 	var stalled, furthest, growing *partition
 	var lag, growth, written int64
 	for _, p := range t.partitions {
+		if p.Missing {
+			continue
+		}
 		if !p.judged && r.Verdict != Unknown {
 			r.Verdict, r.Why = Unknown, measuring
 		}
-		if p.Waiting && now.Sub(p.stuck) >= patience && now.Sub(busy[p.Member]) >= patience {
+		if p.stuckFor(now) >= patience && now.Sub(busy[p.Member]) >= patience {
 			stalled = worse(stalled, p, func(p *partition) int64 { return int64(now.Sub(p.stuck)) })
 		}
-		if lag += p.Earlier; p.behind {
+		lag += p.Earlier
+		if p.behind && !p.beyondEnd() {
 			lag, growth, written = lag+p.Lag, growth+p.Lag-p.windowLag, written+p.End-p.windowEnd
 			furthest = worse(furthest, p, func(p *partition) int64 { return p.Lag })
 			growing = worse(growing, p, func(p *partition) int64 { return p.Lag - p.windowLag })
@@ -269,4 +253,5 @@ func worse(a, b *partition, by func(*partition) int64) *partition {
 
 func (r *Topic) blame(v Verdict, p *partition, seconds float64) {
 	r.Verdict, r.Partition, r.Member, r.Seconds, r.Why = v, new(p.Partition), p.Member, seconds, ""
+	r.Unassigned = p.Unassigned
 }

@@ -51,8 +51,9 @@ func TestVerdicts(t *testing.T) {
 		"idle":                      {consumer{0, 0, 100, 5, 0}, KeepingUp, 0},
 		"fast enough":               {consumer{0, 100, 500, 5, 0}, KeepingUp, 20},
 		"commits every 30 s":        {consumer{0, 100, 500, 30, 0}, KeepingUp, 90},
-		"commits every 5 min":       {consumer{0, 100, 500, 300, 0}, KeepingUp, 1300},
-		"constant backlog":          {consumer{50_000, 100, 100, 5, 0}, KeepingUp, 30},
+		"commits every 3 min":       {consumer{0, 100, 500, 180, 0}, KeepingUp, 800},
+		"constant backlog":          {consumer{10_000, 100, 100, 5, 0}, KeepingUp, 110},
+		"constant long backlog":     {consumer{50_000, 100, 100, 5, 0}, FallingBehind, 245},
 		"backlog shrinks":           {consumer{5_000_000, 100, 300, 5, 0}, CatchingUp, 40},
 		"backlog without writers":   {consumer{5_000_000, 0, 300, 5, 0}, CatchingUp, 40},
 		"too slow":                  {consumer{0, 100, 30, 5, 0}, FallingBehind, 55},
@@ -174,13 +175,29 @@ func TestSituations(t *testing.T) {
 			return topics{"busy": {reading(s, s)}, "empty": with(reading(0, 0), func(o *Observation) { o.Uncommitted = true })}
 		},
 		"keeping up, 5s: it reads records soon after they are written. ": func(s int64) topics { // a backfill has old timestamps
-			return topics{"t": with(reading(max(s-3, 0), s), func(o *Observation) { o.Age, o.Expiring = 150*time.Hour, true })}
+			return topics{"t": with(reading(max(s-7, 0), s), func(o *Observation) { o.Age, o.Expiring = 150*time.Hour, true })}
 		},
 		"stalled, 5m: records have waited for 5m behind an open transaction in t/0. ": func(s int64) topics {
 			return topics{"t": with(reading(0, s+1), func(o *Observation) { o.Blocked = true })}
 		},
 		"keeping up, 0s: it reads records soon after they are written. records of t were deleted before the group had committed them": func(int64) topics {
 			return topics{"t": with(reading(9, 9), func(o *Observation) { o.Deleted = true })}
+		},
+		"unknown, 0s: it has no members, and the records after its offset in t/0 are gone. records of t were deleted before the group had committed them": func(int64) topics {
+			return topics{"t": with(reading(9, 9), func(o *Observation) { o.Deleted, o.Subscribed = true, false })}
+		},
+		"unknown, 5m: no member reads old any more, and records wait there. ": func(s int64) topics {
+			return topics{"new": {reading(s, s)}, "old": with(reading(0, s+1), func(o *Observation) { o.Subscribed, o.Active = false, true })}
+		},
+		"unknown, 0s: it has no offset in quiet/0, so it has skipped the records there or not read them yet. ": func(s int64) topics {
+			return topics{"busy": {reading(s, s)}, "quiet": with(reading(5, 5), func(o *Observation) { o.Uncommitted, o.Unproven = true, true })}
+		},
+		"stalled, 5m: records have waited for 5m without progress in t/1, which is assigned to no member. ": func(s int64) topics {
+			added := with(reading(0, 1), func(o *Observation) { o.Partition, o.Uncommitted, o.Unassigned = 1, true, true })
+			return topics{"t": append(added, reading(s, s))}
+		},
+		"stalled, 5m: records have waited for 5m without progress in t/0. ": func(s int64) topics { // its leader changes often
+			return topics{"t": with(reading(0, 1), func(o *Observation) { o.Missing = s%30 == 15 })}
 		},
 		"unknown, 20s: its next commit is overdue. ": func(s int64) topics { return topics{"t": {reading(min(s, 275), s)}} },
 		"catching up, 5m: it needs about 30m at this rate, and is furthest behind in t/1. ": func(s int64) topics { // one partition after the other
@@ -190,4 +207,66 @@ func TestSituations(t *testing.T) {
 		s := script(300, at)
 		expect.That(fmt.Sprintf("%s, %s: %s. %s", s.Verdict, units.SpanSeconds(s.LagSeconds), s.Reason, s.Warning)).Is(t, want)
 	}
+}
+
+func TestRareCommitsAreNeitherKeepingUpNorStalled(t *testing.T) {
+	consumer{0, 100, 500, 420, 0}.run(0, func(second int, s *Summary) {
+		waited := second % 420
+		if second > 1300 && (s.Verdict == Stalled || s.Verdict == KeepingUp && waited >= 300) {
+			t.Fatalf("after %d s: %+v", second, s)
+		}
+	})
+}
+
+// A record is written every second, and nobody reads.
+func TestImpossibleOffset(t *testing.T) {
+	at := func(committed, until int64) string {
+		var tr Tracker
+		for second := int64(0); second <= until; second += 5 {
+			o := Observation{Committed: committed}
+			end := 10 + second
+			o = reading(min(tr.Origin("t", o), end), end)
+			o.Committed = committed
+			tr.Observe(time.Unix(second, 0), map[string][]Observation{"t": {o}}, 24)
+		}
+		s := Summarize(tr.Reports(false))
+		warning, _, _ := strings.Cut(s.Warning, ":")
+		return fmt.Sprintf("%s, %.0f s: %s. %s", s.Verdict, s.LagSeconds, s.Reason, warning)
+	}
+	expect.That(at(1000, 0)).Is(t, "unknown, 0 s: its offset in t/0 is impossible. it has committed offset 1000 in t/0, which ended at 10")
+	expect.That(at(1000, 305)).Is(t, "unknown, 300 s: its offset in t/0 is impossible. it has committed offset 1000 in t/0, which ended at 315")
+	expect.That(at(100, 305)).Is(t, "stalled, 300 s: records have waited for 5m without progress in t/0. it has committed offset 100 in t/0, which ended at 95")
+	// The first end may have been that of a former leader.
+	expect.That(at(12, 310)).Is(t, "stalled, 305 s: records have waited for 5m without progress in t/0. ")
+}
+
+func TestAgeBelievesOnlyPossibleTimestamps(t *testing.T) {
+	const behind = 600
+	for name, tc := range map[string]struct {
+		claimed     time.Duration
+		least, most float64
+	}{
+		"true":          {behind * time.Second, behind, behind},
+		"old":           {72 * time.Hour, 0.7 * behind, behind},
+		"in the future": {0, 0.7 * behind, behind},
+	} {
+		s := script(3000, func(second int64) map[string][]Observation {
+			o := reading(max(second-behind-1, 0), second)
+			o.Age = tc.claimed
+			return map[string][]Observation{"t": {o}}
+		})
+		if s.LagSeconds < tc.least || s.LagSeconds > tc.most {
+			t.Errorf("timestamps are %s: %+v", name, s)
+		}
+	}
+}
+
+// A new coordinator has not seen the records arrive. They can have waited since the last commit.
+func TestAgeAtTheFirstObservation(t *testing.T) {
+	age := func(claimed, idle time.Duration) float64 {
+		o := reading(0, 1)
+		o.Age, o.Idle = claimed, idle
+		return script(0, func(int64) map[string][]Observation { return map[string][]Observation{"t": {o}} }).LagSeconds
+	}
+	expect.That(age(time.Hour, 2*time.Hour), age(72*time.Hour, 2*time.Hour), age(72*time.Hour, 3*time.Second)).Is(t, 3600, 7200, 3)
 }

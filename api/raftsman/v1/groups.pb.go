@@ -64,6 +64,7 @@ type GroupSummary struct {
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // Empty, Stable, PreparingRebalance, CompletingRebalance, Dead
 	ProtocolType  string                 `protobuf:"bytes,3,opt,name=protocol_type,json=protocolType,proto3" json:"protocol_type,omitempty"`
 	Coordinator   int32                  `protobuf:"varint,4,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	Progress      *GroupProgress         `protobuf:"bytes,5,opt,name=progress,proto3" json:"progress,omitempty"` // unset until the coordinator has measured the group
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +127,83 @@ func (x *GroupSummary) GetCoordinator() int32 {
 	return 0
 }
 
+func (x *GroupSummary) GetProgress() *GroupProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+// GroupProgress says whether a group keeps up in all partitions of the topics that it
+// reads and that the caller may describe.
+type GroupProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Verdict       string                 `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"` // keeping up, catching up, falling behind, stalled or unknown
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`                           // about an impossible offset, or unread records that are or will be deleted
+	LagSeconds    float64                `protobuf:"fixed64,4,opt,name=lag_seconds,json=lagSeconds,proto3" json:"lag_seconds,omitempty"` // for how long the oldest unread record has waited
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupProgress) Reset() {
+	*x = GroupProgress{}
+	mi := &file_raftsman_v1_groups_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupProgress) ProtoMessage() {}
+
+func (x *GroupProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_raftsman_v1_groups_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupProgress.ProtoReflect.Descriptor instead.
+func (*GroupProgress) Descriptor() ([]byte, []int) {
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *GroupProgress) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *GroupProgress) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *GroupProgress) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *GroupProgress) GetLagSeconds() float64 {
+	if x != nil {
+		return x.LagSeconds
+	}
+	return 0
+}
+
 type ListGroupsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Groups        []*GroupSummary        `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
@@ -135,7 +213,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[2]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -147,7 +225,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[2]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -160,7 +238,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{2}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*GroupSummary {
@@ -179,7 +257,7 @@ type DescribeGroupRequest struct {
 
 func (x *DescribeGroupRequest) Reset() {
 	*x = DescribeGroupRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[3]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -191,7 +269,7 @@ func (x *DescribeGroupRequest) String() string {
 func (*DescribeGroupRequest) ProtoMessage() {}
 
 func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[3]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -204,7 +282,7 @@ func (x *DescribeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{3}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DescribeGroupRequest) GetGroup() string {
@@ -227,7 +305,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[4]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +317,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[4]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +330,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{4}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GroupMember) GetMemberId() string {
@@ -300,7 +378,7 @@ type GroupAssignment struct {
 
 func (x *GroupAssignment) Reset() {
 	*x = GroupAssignment{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[5]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +390,7 @@ func (x *GroupAssignment) String() string {
 func (*GroupAssignment) ProtoMessage() {}
 
 func (x *GroupAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[5]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +403,7 @@ func (x *GroupAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssignment.ProtoReflect.Descriptor instead.
 func (*GroupAssignment) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{5}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GroupAssignment) GetTopic() string {
@@ -348,7 +426,7 @@ type GroupOffset struct {
 	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Committed     int64                  `protobuf:"varint,3,opt,name=committed,proto3" json:"committed,omitempty"` // -1: nothing
 	End           int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`             // -1: not known now
-	Lag           int64                  `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`             // -1: not known now
+	Lag           int64                  `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`             // -1: not known now, or the commit is beyond the end
 	Queue         *QueueReport           `protobuf:"bytes,6,opt,name=queue,proto3" json:"queue,omitempty"`          // of a share group, unless it is not known now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -356,7 +434,7 @@ type GroupOffset struct {
 
 func (x *GroupOffset) Reset() {
 	*x = GroupOffset{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[6]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +446,7 @@ func (x *GroupOffset) String() string {
 func (*GroupOffset) ProtoMessage() {}
 
 func (x *GroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[6]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +459,7 @@ func (x *GroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOffset.ProtoReflect.Descriptor instead.
 func (*GroupOffset) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{6}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GroupOffset) GetTopic() string {
@@ -443,7 +521,7 @@ type QueueReport struct {
 
 func (x *QueueReport) Reset() {
 	*x = QueueReport{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +533,7 @@ func (x *QueueReport) String() string {
 func (*QueueReport) ProtoMessage() {}
 
 func (x *QueueReport) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[7]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +546,7 @@ func (x *QueueReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueReport.ProtoReflect.Descriptor instead.
 func (*QueueReport) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{7}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *QueueReport) GetInFlight() int64 {
@@ -539,7 +617,7 @@ type DescribeGroupResponse struct {
 
 func (x *DescribeGroupResponse) Reset() {
 	*x = DescribeGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +629,7 @@ func (x *DescribeGroupResponse) String() string {
 func (*DescribeGroupResponse) ProtoMessage() {}
 
 func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[8]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +642,7 @@ func (x *DescribeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{8}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeGroupResponse) GetGroup() *GroupSummary {
@@ -606,7 +684,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +696,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[9]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +709,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{9}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -663,7 +741,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +753,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[10]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +766,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{10}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{11}
 }
 
 type ResetGroupRequest struct {
@@ -709,7 +787,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +799,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[11]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +812,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{11}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -830,7 +908,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +920,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[12]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +933,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{12}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResetGroupResponse) GetOffsets() map[int32]int64 {
@@ -874,7 +952,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +964,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[13]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +977,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{13}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -917,7 +995,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1007,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftsman_v1_groups_proto_msgTypes[14]
+	mi := &file_raftsman_v1_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1020,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{14}
+	return file_raftsman_v1_groups_proto_rawDescGZIP(), []int{15}
 }
 
 var File_raftsman_v1_groups_proto protoreflect.FileDescriptor
@@ -950,12 +1028,19 @@ var File_raftsman_v1_groups_proto protoreflect.FileDescriptor
 const file_raftsman_v1_groups_proto_rawDesc = "" +
 	"\n" +
 	"\x18raftsman/v1/groups.proto\x12\vraftsman.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19raftsman/v1/records.proto\"\x13\n" +
-	"\x11ListGroupsRequest\"\x81\x01\n" +
+	"\x11ListGroupsRequest\"\xb9\x01\n" +
 	"\fGroupSummary\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12#\n" +
 	"\rprotocol_type\x18\x03 \x01(\tR\fprotocolType\x12 \n" +
-	"\vcoordinator\x18\x04 \x01(\x05R\vcoordinator\"G\n" +
+	"\vcoordinator\x18\x04 \x01(\x05R\vcoordinator\x126\n" +
+	"\bprogress\x18\x05 \x01(\v2\x1a.raftsman.v1.GroupProgressR\bprogress\"|\n" +
+	"\rGroupProgress\x12\x18\n" +
+	"\averdict\x18\x01 \x01(\tR\averdict\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\x12\x1f\n" +
+	"\vlag_seconds\x18\x04 \x01(\x01R\n" +
+	"lagSeconds\"G\n" +
 	"\x12ListGroupsResponse\x121\n" +
 	"\x06groups\x18\x01 \x03(\v2\x19.raftsman.v1.GroupSummaryR\x06groups\",\n" +
 	"\x14DescribeGroupRequest\x12\x14\n" +
@@ -1045,54 +1130,56 @@ func file_raftsman_v1_groups_proto_rawDescGZIP() []byte {
 	return file_raftsman_v1_groups_proto_rawDescData
 }
 
-var file_raftsman_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_raftsman_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_raftsman_v1_groups_proto_goTypes = []any{
 	(*ListGroupsRequest)(nil),     // 0: raftsman.v1.ListGroupsRequest
 	(*GroupSummary)(nil),          // 1: raftsman.v1.GroupSummary
-	(*ListGroupsResponse)(nil),    // 2: raftsman.v1.ListGroupsResponse
-	(*DescribeGroupRequest)(nil),  // 3: raftsman.v1.DescribeGroupRequest
-	(*GroupMember)(nil),           // 4: raftsman.v1.GroupMember
-	(*GroupAssignment)(nil),       // 5: raftsman.v1.GroupAssignment
-	(*GroupOffset)(nil),           // 6: raftsman.v1.GroupOffset
-	(*QueueReport)(nil),           // 7: raftsman.v1.QueueReport
-	(*DescribeGroupResponse)(nil), // 8: raftsman.v1.DescribeGroupResponse
-	(*CommitOffsetsRequest)(nil),  // 9: raftsman.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil), // 10: raftsman.v1.CommitOffsetsResponse
-	(*ResetGroupRequest)(nil),     // 11: raftsman.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),    // 12: raftsman.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),    // 13: raftsman.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),   // 14: raftsman.v1.DeleteGroupResponse
-	nil,                           // 15: raftsman.v1.CommitOffsetsRequest.OffsetsEntry
-	nil,                           // 16: raftsman.v1.ResetGroupResponse.OffsetsEntry
-	(Edge)(0),                     // 17: raftsman.v1.Edge
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*GroupProgress)(nil),         // 2: raftsman.v1.GroupProgress
+	(*ListGroupsResponse)(nil),    // 3: raftsman.v1.ListGroupsResponse
+	(*DescribeGroupRequest)(nil),  // 4: raftsman.v1.DescribeGroupRequest
+	(*GroupMember)(nil),           // 5: raftsman.v1.GroupMember
+	(*GroupAssignment)(nil),       // 6: raftsman.v1.GroupAssignment
+	(*GroupOffset)(nil),           // 7: raftsman.v1.GroupOffset
+	(*QueueReport)(nil),           // 8: raftsman.v1.QueueReport
+	(*DescribeGroupResponse)(nil), // 9: raftsman.v1.DescribeGroupResponse
+	(*CommitOffsetsRequest)(nil),  // 10: raftsman.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil), // 11: raftsman.v1.CommitOffsetsResponse
+	(*ResetGroupRequest)(nil),     // 12: raftsman.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),    // 13: raftsman.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),    // 14: raftsman.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),   // 15: raftsman.v1.DeleteGroupResponse
+	nil,                           // 16: raftsman.v1.CommitOffsetsRequest.OffsetsEntry
+	nil,                           // 17: raftsman.v1.ResetGroupResponse.OffsetsEntry
+	(Edge)(0),                     // 18: raftsman.v1.Edge
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 }
 var file_raftsman_v1_groups_proto_depIdxs = []int32{
-	1,  // 0: raftsman.v1.ListGroupsResponse.groups:type_name -> raftsman.v1.GroupSummary
-	5,  // 1: raftsman.v1.GroupMember.assigned:type_name -> raftsman.v1.GroupAssignment
-	7,  // 2: raftsman.v1.GroupOffset.queue:type_name -> raftsman.v1.QueueReport
-	1,  // 3: raftsman.v1.DescribeGroupResponse.group:type_name -> raftsman.v1.GroupSummary
-	4,  // 4: raftsman.v1.DescribeGroupResponse.members:type_name -> raftsman.v1.GroupMember
-	6,  // 5: raftsman.v1.DescribeGroupResponse.offsets:type_name -> raftsman.v1.GroupOffset
-	15, // 6: raftsman.v1.CommitOffsetsRequest.offsets:type_name -> raftsman.v1.CommitOffsetsRequest.OffsetsEntry
-	17, // 7: raftsman.v1.ResetGroupRequest.edge:type_name -> raftsman.v1.Edge
-	18, // 8: raftsman.v1.ResetGroupRequest.time:type_name -> google.protobuf.Timestamp
-	16, // 9: raftsman.v1.ResetGroupResponse.offsets:type_name -> raftsman.v1.ResetGroupResponse.OffsetsEntry
-	0,  // 10: raftsman.v1.GroupService.ListGroups:input_type -> raftsman.v1.ListGroupsRequest
-	3,  // 11: raftsman.v1.GroupService.DescribeGroup:input_type -> raftsman.v1.DescribeGroupRequest
-	9,  // 12: raftsman.v1.GroupService.CommitOffsets:input_type -> raftsman.v1.CommitOffsetsRequest
-	11, // 13: raftsman.v1.GroupService.ResetGroup:input_type -> raftsman.v1.ResetGroupRequest
-	13, // 14: raftsman.v1.GroupService.DeleteGroup:input_type -> raftsman.v1.DeleteGroupRequest
-	2,  // 15: raftsman.v1.GroupService.ListGroups:output_type -> raftsman.v1.ListGroupsResponse
-	8,  // 16: raftsman.v1.GroupService.DescribeGroup:output_type -> raftsman.v1.DescribeGroupResponse
-	10, // 17: raftsman.v1.GroupService.CommitOffsets:output_type -> raftsman.v1.CommitOffsetsResponse
-	12, // 18: raftsman.v1.GroupService.ResetGroup:output_type -> raftsman.v1.ResetGroupResponse
-	14, // 19: raftsman.v1.GroupService.DeleteGroup:output_type -> raftsman.v1.DeleteGroupResponse
-	15, // [15:20] is the sub-list for method output_type
-	10, // [10:15] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	2,  // 0: raftsman.v1.GroupSummary.progress:type_name -> raftsman.v1.GroupProgress
+	1,  // 1: raftsman.v1.ListGroupsResponse.groups:type_name -> raftsman.v1.GroupSummary
+	6,  // 2: raftsman.v1.GroupMember.assigned:type_name -> raftsman.v1.GroupAssignment
+	8,  // 3: raftsman.v1.GroupOffset.queue:type_name -> raftsman.v1.QueueReport
+	1,  // 4: raftsman.v1.DescribeGroupResponse.group:type_name -> raftsman.v1.GroupSummary
+	5,  // 5: raftsman.v1.DescribeGroupResponse.members:type_name -> raftsman.v1.GroupMember
+	7,  // 6: raftsman.v1.DescribeGroupResponse.offsets:type_name -> raftsman.v1.GroupOffset
+	16, // 7: raftsman.v1.CommitOffsetsRequest.offsets:type_name -> raftsman.v1.CommitOffsetsRequest.OffsetsEntry
+	18, // 8: raftsman.v1.ResetGroupRequest.edge:type_name -> raftsman.v1.Edge
+	19, // 9: raftsman.v1.ResetGroupRequest.time:type_name -> google.protobuf.Timestamp
+	17, // 10: raftsman.v1.ResetGroupResponse.offsets:type_name -> raftsman.v1.ResetGroupResponse.OffsetsEntry
+	0,  // 11: raftsman.v1.GroupService.ListGroups:input_type -> raftsman.v1.ListGroupsRequest
+	4,  // 12: raftsman.v1.GroupService.DescribeGroup:input_type -> raftsman.v1.DescribeGroupRequest
+	10, // 13: raftsman.v1.GroupService.CommitOffsets:input_type -> raftsman.v1.CommitOffsetsRequest
+	12, // 14: raftsman.v1.GroupService.ResetGroup:input_type -> raftsman.v1.ResetGroupRequest
+	14, // 15: raftsman.v1.GroupService.DeleteGroup:input_type -> raftsman.v1.DeleteGroupRequest
+	3,  // 16: raftsman.v1.GroupService.ListGroups:output_type -> raftsman.v1.ListGroupsResponse
+	9,  // 17: raftsman.v1.GroupService.DescribeGroup:output_type -> raftsman.v1.DescribeGroupResponse
+	11, // 18: raftsman.v1.GroupService.CommitOffsets:output_type -> raftsman.v1.CommitOffsetsResponse
+	13, // 19: raftsman.v1.GroupService.ResetGroup:output_type -> raftsman.v1.ResetGroupResponse
+	15, // 20: raftsman.v1.GroupService.DeleteGroup:output_type -> raftsman.v1.DeleteGroupResponse
+	16, // [16:21] is the sub-list for method output_type
+	11, // [11:16] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_raftsman_v1_groups_proto_init() }
@@ -1101,7 +1188,7 @@ func file_raftsman_v1_groups_proto_init() {
 		return
 	}
 	file_raftsman_v1_records_proto_init()
-	file_raftsman_v1_groups_proto_msgTypes[11].OneofWrappers = []any{
+	file_raftsman_v1_groups_proto_msgTypes[12].OneofWrappers = []any{
 		(*ResetGroupRequest_Edge)(nil),
 		(*ResetGroupRequest_Time)(nil),
 		(*ResetGroupRequest_Offset)(nil),
@@ -1112,7 +1199,7 @@ func file_raftsman_v1_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftsman_v1_groups_proto_rawDesc), len(file_raftsman_v1_groups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

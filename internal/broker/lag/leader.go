@@ -2,11 +2,11 @@ package lag
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
@@ -26,11 +26,11 @@ func (p position) partition() peers.PartitionID {
 // query asks a partition's leader what follows a position.
 type query struct {
 	position
-	Timestamp int64 `json:"timestamp,omitempty"` // of an earlier answer, which saves the read
+	// Timestamp and Next are those of an earlier answer, which saves reads.
+	Timestamp int64 `json:"timestamp,omitempty"`
+	Next      int64 `json:"next,omitempty"`
 	// ShareGroup asks about that group's start offset. Offset then is the start of the earlier answer.
 	ShareGroup string `json:"share_group,omitempty"`
-
-	of *group.Position
 }
 
 // subject identifies a query from round to round.
@@ -46,12 +46,20 @@ func (q query) subject() subject {
 	return subject{q.position, q.ShareGroup}
 }
 
-type answer struct {
-	Start     int64 `json:"start,omitempty"` // of a share group
-	Records   int64 `json:"records"`
-	Timestamp int64 `json:"timestamp,omitempty"` // of the next record, in ms; 0 if there is none
+// nextRecord is the result of a search for the first record from an offset on.
+type nextRecord struct {
+	Timestamp int64 `json:"timestamp,omitempty"` // in ms; 0 if none was found, and negative if the record has none
+	Next      int64 `json:"next,omitempty"`      // no record precedes this offset
 	Estimated bool  `json:"estimated,omitempty"` // the record is in tiered storage, and may be older
-	Expiring  bool  `json:"expiring,omitempty"`  // retention is about to delete it
+	Searching bool  `json:"searching,omitempty"` // the search has to continue at Next
+}
+
+type answer struct {
+	nextRecord
+	Start     int64 `json:"start,omitempty"`     // of a share group
+	Unstarted bool  `json:"unstarted,omitempty"` // the share group has no start yet
+	Records   int64 `json:"records"`             // offsets, with or without a record
+	Expiring  bool  `json:"expiring,omitempty"`  // retention is about to delete the next record
 	End       int64 `json:"end"`
 	Before    int64 `json:"before,omitempty"`   // records that precede the position
 	Deleted   int64 `json:"deleted,omitempty"`  // offsets between the position and the log's start
@@ -77,43 +85,63 @@ func (m *Monitor) answer(queries []query) []*answer {
 		if !here {
 			continue
 		}
-		shares, o, leading := p.Shares().State()
-		from := min(max(q.Offset, o.Start), o.HighWatermark)
-		a := answer{Records: o.HighWatermark - from, Timestamp: q.Timestamp, End: o.HighWatermark, Before: from - o.Start}
-		a.Unstable = o.HighWatermark - o.LastStable
-		if g := shares.Group(q.ShareGroup); q.ShareGroup == "" {
-			a.Deleted = max(o.Start-q.Offset, 0)
-		} else {
-			inFlight, waiting := m.opts.Activity(p, q.ShareGroup)
-			a.Held = inFlight + waiting
-			if from, a.Records = o.HighWatermark, 0; g != nil && g.Start != share.Unset {
-				from, a.Records = min(g.Start, from), g.Lag(from)
-			}
-			if a.Start = from; g != nil {
-				a.Lost = g.Lost
-			}
-		}
-		var err error
-		if leading && (q.Timestamp == 0 || from != q.Offset) {
-			a.Timestamp, a.Estimated, err = m.timestampAt(p, position{q.TopicID, q.Index, from})
-		}
-		if leading && err == nil {
-			a.Expiring = a.Timestamp != 0 && p.AboutToExpire(from, a.Timestamp)
-			answers[i] = &a
-		}
+		answers[i] = m.answerOne(p, q)
 	}
 	return answers
+}
+
+func (m *Monitor) answerOne(p *partition.Partition, q query) *answer {
+	shares, o, leading := p.Shares().State()
+	if !leading {
+		return nil
+	}
+	from := min(max(q.Offset, o.Start), o.HighWatermark)
+	a := answer{End: o.HighWatermark, Unstable: o.HighWatermark - o.LastStable}
+	if q.ShareGroup == "" {
+		a.Records = o.HighWatermark - from
+		a.Deleted = max(o.Start-q.Offset, 0)
+	} else {
+		a.setShare(shares.Group(q.ShareGroup))
+		inFlight, waiting := m.opts.Activity(p, q.ShareGroup)
+		a.Held = inFlight + waiting
+		from = a.Start
+	}
+	a.Before = from - o.Start
+
+	startMoved := q.ShareGroup != "" && from != q.Offset
+	if startMoved || q.Next < from || q.Next > o.HighWatermark {
+		q.Timestamp, q.Next = 0, from
+	}
+	a.nextRecord = nextRecord{Timestamp: q.Timestamp, Next: q.Next}
+	if a.Timestamp == 0 {
+		var err error
+		if a.nextRecord, err = m.recordAt(p, position{q.TopicID, q.Index, q.Next}); err != nil {
+			return nil
+		}
+	}
+	a.Expiring = a.Timestamp != 0 && p.AboutToExpire(from, a.Timestamp)
+	return &a
+}
+
+// setShare accepts a nil group. End must be set.
+func (a *answer) setShare(g *share.Group) {
+	a.Start = a.End
+	a.Unstarted = g == nil || g.Start == share.Unset
+	if !a.Unstarted {
+		a.Start = min(g.Start, a.End)
+		a.Records = g.Lag(a.End)
+	}
+	if g != nil {
+		a.Lost = g.Lost
+	}
 }
 
 // The search for the next record reads up to searchReads times, each time twice as much.
 const firstRead, searchReads = 4 << 10, 10
 
-// nextTimestamp returns the timestamp of the first record from an offset on, or 0. It skips markers and
-// aborted records, because a consumer that has read everything may not have committed past them.
-// Without a record, resume is where the search has stopped; otherwise it is from. It calls wait while a
-// download is pending.
-func nextTimestamp(p *partition.Partition, from int64, wait func() error) (ms, resume int64, err error) {
-	offset := from
+// findRecord skips markers and aborted records, because a consumer that has read everything may not have committed
+// past them. It calls wait while a download is pending.
+func findRecord(p *partition.Partition, offset int64, wait func() error) (nextRecord, error) {
 	for i := range searchReads {
 		fetch := partition.Fetch{Offset: offset, MaxBytes: firstRead << i, MinOne: true, Committed: true}
 		got, err := p.Fetch(fetch)
@@ -123,26 +151,36 @@ func nextTimestamp(p *partition.Partition, from int64, wait func() error) (ms, r
 			}
 		}
 		if err != nil {
-			return 0, from, err
+			return nextRecord{}, err
 		}
 		data, next := bytes.Join(got.Data.Bytes(), nil), got.Data.Next()
 		got.Data.Release()
 		if len(data) == 0 {
-			break
+			return nextRecord{Next: offset}, nil
 		}
-		for aborted, found := record.NewAbortedSet(got.Aborted), false; len(data) > 0; {
-			var b record.Batch
-			if b, data, err = record.NextBatch(data); err == nil && !b.Control() && !aborted.Has(b) {
-				err = record.Records(b, func(at, timestamp int64, _, _ []byte) bool {
-					ms, found = timestamp, at >= offset
-					return !found
-				})
-			}
-			if found || err != nil {
-				return ms, from, err
-			}
+		found, err := firstRecord(data, record.NewAbortedSet(got.Aborted), offset)
+		if found.Timestamp != 0 || err != nil {
+			return found, err
 		}
 		offset = next
 	}
-	return 0, offset, nil
+	return nextRecord{Next: offset, Searching: true}, nil
+}
+
+// firstRecord searches the batches of one read.
+func firstRecord(data []byte, aborted record.AbortedSet, from int64) (found nextRecord, err error) {
+	for len(data) > 0 && found.Timestamp == 0 && err == nil {
+		var b record.Batch
+		b, data, err = record.NextBatch(data)
+		if err != nil || b.Control() || aborted.Has(b) {
+			continue
+		}
+		err = record.Records(b, func(offset, timestamp int64, _, _ []byte) bool {
+			if offset >= from {
+				found = nextRecord{Timestamp: cmp.Or(timestamp, -1), Next: offset}
+			}
+			return offset < from
+		})
+	}
+	return found, err
 }

@@ -16,10 +16,10 @@ import (
 
 var (
 	labelNames  = []string{"group", "topic"}
-	recordsDesc = prometheus.NewDesc("raftsman_group_lag_records", "Offsets between a group's commits and the ends of a topic's partitions, or that a share group has not finished.", labelNames, nil)
-	secondsDesc = prometheus.NewDesc("raftsman_group_lag_seconds", "Age of the oldest record that follows one of a group's commits in a topic, by its timestamp.", labelNames, nil)
+	recordsDesc = prometheus.NewDesc("raftsman_group_lag_records", "Offsets from a group's next record to the end, in all partitions of a topic, or that a share group has not finished.", labelNames, nil)
+	secondsDesc = prometheus.NewDesc("raftsman_group_lag_seconds", "Time for which the oldest record that a group has not committed has waited in a topic. Old timestamps do not raise it.", labelNames, nil)
 	activeDesc  = prometheus.NewDesc("raftsman_group_active", "1 if a member of the group reads the topic, or the group has committed to it within a day. For a share group: or its oldest waiting record is less than a day old.", labelNames, nil)
-	unknownDesc = prometheus.NewDesc("raftsman_group_lag_unknown_offsets", "Committed offsets that the lag leaves out, because no leader of their partition responded.", nil, nil)
+	unknownDesc = prometheus.NewDesc("raftsman_group_lag_unknown_offsets", "Partitions of groups that the lag leaves out, because no leader responded or the node has too many to measure.", nil, nil)
 )
 
 const (

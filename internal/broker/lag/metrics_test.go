@@ -4,10 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
-
-	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 func TestReportKeepsActiveGroupsThatLagLongest(t *testing.T) {
@@ -34,23 +31,5 @@ func TestGroupLabels(t *testing.T) {
 			t.Errorf("%.10q has the label %q", name, label)
 		}
 		seen[label] = true
-	}
-}
-
-func TestActiveGroups(t *testing.T) {
-	now := time.UnixMilli(0).Add(25 * time.Hour)
-	for p, want := range map[group.Position]bool{{}: false, {Subscribed: true}: true, {CommittedAt: 2 * time.Hour.Milliseconds()}: true} {
-		if s := seriesOf(p, answer{}, now); s.active != want {
-			t.Errorf("%+v: %+v", p, s)
-		}
-	}
-}
-
-func TestShareGroupWithoutMembersIsActiveForADay(t *testing.T) {
-	now := time.UnixMilli(0).Add(100 * time.Hour)
-	for waited, want := range map[time.Duration]bool{23 * time.Hour: true, 25 * time.Hour: false} {
-		if s := seriesOf(group.Position{Share: true}, answer{Timestamp: now.Add(-waited).UnixMilli()}, now); s.active != want {
-			t.Errorf("%v: %+v", waited, s)
-		}
 	}
 }

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -29,7 +30,7 @@ type lookups struct {
 type lookup struct {
 	queried, notBefore time.Time
 	done               bool
-	ms, next           int64 // the results of nextTimestamp
+	found              nextRecord
 }
 
 func (l lookup) due() bool { return !l.done && l.queried.After(l.notBefore) }
@@ -81,30 +82,36 @@ func (m *Monitor) runLookups(ctx context.Context) {
 			if !here || ctx.Err() != nil {
 				continue
 			}
-			ms, next, err := nextTimestamp(p, at.Offset, func() error { return pace.Sleep(ctx, pollInterval) })
+			found, err := findRecord(p, at.Offset, func() error { return pace.Sleep(ctx, pollInterval) })
 			m.remote.mu.Lock()
-			m.remote.all[at] = lookup{queried: time.Now(), notBefore: time.Now().Add(retryAfter), done: err == nil, ms: ms, next: next}
+			m.remote.all[at] = lookup{queried: time.Now(), notBefore: time.Now().Add(retryAfter), done: err == nil, found: found}
 			m.remote.mu.Unlock()
 		}
 	}
 }
 
-// timestampAt is nextTimestamp for both tiers, without waiting for the store.
-func (m *Monitor) timestampAt(p *partition.Partition, at position) (ms int64, estimated bool, err error) {
+// recordAt is findRecord for both tiers, without waiting for the store.
+func (m *Monitor) recordAt(p *partition.Partition, at position) (nextRecord, error) {
 	for tiers := p.Tier().State(); at.Offset < tiers.Local; {
 		l := m.remote.query(at)
 		if !l.done {
-			return latestPossible(tiers, at.Offset), true, nil
-		} else if l.next == at.Offset {
-			return l.ms, false, nil
+			return estimate(tiers, at.Offset), nil
 		}
-		at.Offset = l.next
+		if l.found.Timestamp != 0 || l.found.Next == at.Offset {
+			return l.found, nil
+		}
+		at.Offset = l.found.Next
 	}
-	ms, _, err = nextTimestamp(p, at.Offset, func() error { return partition.ErrNotAvailable })
+	found, err := findRecord(p, at.Offset, func() error { return partition.ErrNotAvailable })
 	if tiers := p.Tier().State(); err != nil && tiers.Start <= at.Offset && at.Offset < tiers.Local { // evicted meanwhile
-		return latestPossible(tiers, at.Offset), true, nil
+		return estimate(tiers, at.Offset), nil
 	}
-	return ms, false, err
+	return found, err
+}
+
+// estimate assumes a record at an offset below the local start.
+func estimate(tiers remote.State, offset int64) nextRecord {
+	return nextRecord{Timestamp: cmp.Or(latestPossible(tiers, offset), -1), Next: offset, Estimated: true}
 }
 
 // latestPossible returns an upper bound for the timestamp of a record below the local start.

@@ -29,8 +29,8 @@ func (m *Monitor) ShareReport(p *partition.Partition, g *share.Group) *share.Rep
 	}
 	if o, _ := p.Offsets(); g.Lag(o.HighWatermark) > 0 {
 		id := p.Identity()
-		if ms, _, err := m.timestampAt(p, position{id.TopicID, id.Index, g.Start}); err == nil && ms > 0 {
-			r.OldestAge = new(max(m.opts.Now().UnixMilli()-ms, 0))
+		if oldest, err := m.recordAt(p, position{id.TopicID, id.Index, g.Start}); err == nil && oldest.Timestamp > 0 {
+			r.OldestAge = new(max(m.opts.Now().UnixMilli()-oldest.Timestamp, 0))
 		}
 	}
 	return r

@@ -30,11 +30,13 @@ type groupInfo struct {
 }
 
 // listedGroup is a consumer group in a list. Its lag is that of all partitions of the topics
-// for which it has committed an offset; null where a partition's end is not known.
+// that it reads; null where that of a partition is not known.
 type listedGroup struct {
 	groupInfo
 	Lag      *int64            `json:"lag"`
 	Progress *progress.Summary `json:"progress,omitempty"`
+
+	reports []progress.Topic
 }
 
 func NewGroup() *cobra.Command {
@@ -65,8 +67,8 @@ func newGroupList() *cobra.Command {
 				for _, g := range listed.Sorted() {
 					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator, typeOf(g.Group)}})
 				}
-				addLags(ctx, adm, groups, typeOf)
 				addVerdicts(ctx, client, groups)
+				addLags(ctx, adm, groups, typeOf)
 				return output.Frame{Value: groups, Table: func(w io.Writer) { verdictTable(w, groups) }}, nil
 			}), nil)
 		},

@@ -72,14 +72,17 @@ func describeGroup(ctx context.Context, adm *kadm.Client, client *kgo.Client, na
 	if err != nil {
 		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
-	d.Offsets = offsets.Positions(d.Members)
+	judging, stopJudging := dial.WithTimeout(ctx, offsetsTimeout)
+	defer stopJudging()
+	reports := clientutil.GroupProgress(judging, client.Broker(int(g.Coordinator)), name)
+	d.Progress = progress.Summarize(reports)
+	d.Offsets = offsets.Positions(d.Members, reports)
 	reporting, stop := dial.WithTimeout(ctx, offsetsTimeout)
 	defer stop()
 	clientutil.AddShareReports(reporting, client, name, d.Offsets)
 	d.Queue = clientutil.SumShareReports(d.Offsets)
 	ctx, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
-	d.Progress = progress.Summarize(clientutil.GroupProgress(ctx, client.Broker(int(g.Coordinator)), name))
 	d.Offsets = clientutil.AddLags(ctx, adm, d.Offsets)[0]
 	return d, nil
 }

@@ -24,7 +24,7 @@ func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup, typeOf
 	committed := clientutil.FetchOffsets(fetching, adm, names, typeOf)
 	positions := make([][]clientutil.Position, len(groups))
 	for i, g := range groups {
-		positions[i] = committed[g.Group].Positions(nil)
+		positions[i] = committed[g.Group].Positions(nil, g.reports)
 	}
 	ctx, cancel = dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()

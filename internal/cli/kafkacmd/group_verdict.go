@@ -14,8 +14,8 @@ import (
 	"github.com/raftsman/raftsman/internal/units"
 )
 
-const verdictHelp = `At a terminal, and in JSON and YAML,
-a verdict says whether a group is keeping up, catching up, falling behind or stalled.`
+const verdictHelp = `A verdict says whether a group is keeping up,
+catching up, falling behind or stalled, in all partitions of the topics that it reads.`
 
 func addVerdicts(ctx context.Context, client *kgo.Client, groups []listedGroup) {
 	if len(groups) == 0 {
@@ -25,6 +25,7 @@ func addVerdicts(ctx context.Context, client *kgo.Client, groups []listedGroup) 
 	defer cancel()
 	reports := clientutil.AllProgress(ctx, client)
 	for i, g := range groups {
+		groups[i].reports = reports[g.Group]
 		groups[i].Progress = progress.Summarize(reports[g.Group])
 	}
 }

@@ -11,10 +11,6 @@ type Position struct {
 	Share bool
 	// Replaceable says that a mirror has stored it, or that it is from before its topic's last seal.
 	Replaceable bool
-
-	// These are for callers that add Assignments.
-	Member      string
-	Uncommitted bool
 }
 
 // Positions returns the committed offsets of all groups, in no order. It never returns nil.
@@ -29,34 +25,6 @@ func (m *Machine) Positions() []Position {
 					all = append(all, Position{
 						Group: name, Topic: topic, Partition: partition, Offset: o.offset, CommittedAt: o.at, Subscribed: subscribed, Replaceable: !m.ownOffset(topic, o),
 					})
-				}
-			}
-		}
-	}
-	return all
-}
-
-// Assignment is a partition of a consumer group.
-type Assignment struct {
-	Group, Topic string
-	Partition    int32
-}
-
-// Assignments returns the id of the member that has each partition.
-func (m *Machine) Assignments() map[Assignment]string {
-	all := make(map[Assignment]string)
-	for name, g := range m.groups {
-		if g.consumers != nil {
-			for p, owner := range g.consumers.owners {
-				if topic := m.topics.byID[p.topic]; topic != nil {
-					all[Assignment{name, topic.Name, p.index}] = owner.member.id
-				}
-			}
-		} else if g.kind == consumerProtocol {
-			for _, x := range g.order {
-				places, _, _ := readAssignment(x.assignment)
-				for _, p := range places {
-					all[Assignment{name, p.topic, p.partition}] = x.id
 				}
 			}
 		}

@@ -66,7 +66,7 @@ type Group struct {
 	GroupType    string   `json:"group_type"` // classic, consumer or share; empty if it was not described
 	Coordinator  int32    `json:"coordinator"`
 	Members      *int     `json:"members"`
-	Partitions   *int     `json:"partitions"` // with a committed offset or a member
+	Partitions   *int     `json:"partitions"` // of the topics that it reads
 	Lag          *int64   `json:"lag"`        // of those partitions whose lag is known
 	Unknown      int      `json:"unknown"`    // partitions whose lag is not
 	Topics       []string `json:"topics,omitempty"`
@@ -118,7 +118,7 @@ func (k *kafkaSide) groups(ctx context.Context) (any, error) {
 	for i, g := range known {
 		names[i] = g.Name
 	}
-	details, err := describeGroups(ctx, adm, names)
+	details, err := describeGroups(ctx, adm, names, func(g clientutil.Group) []progress.Topic { return reports[g.Name] })
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,9 @@ func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := describeGroups(ctx, adm, []string{name})
+	all, err := describeGroups(ctx, adm, []string{name}, func(g clientutil.Group) []progress.Topic {
+		return clientutil.GroupProgress(ctx, k.client.Broker(int(g.Coordinator)), name)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +184,6 @@ func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
 	if !ok {
 		return nil, unknownError{fmt.Errorf("group %q does not exist", name)}
 	}
-	g.reports = clientutil.GroupProgress(ctx, k.client.Broker(int(g.Coordinator)), name)
 	if g.GroupType == clientutil.Share {
 		k.describeQueue(ctx, g)
 	}
@@ -192,7 +193,7 @@ func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
 
 // describeGroups leaves out groups that do not exist or whose coordinator does not
 // answer; that is an error only of a single one.
-func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[string]*GroupDetails, error) {
+func describeGroups(ctx context.Context, adm *kadm.Client, names []string, reportsOf func(clientutil.Group) []progress.Topic) (map[string]*GroupDetails, error) {
 	described, err := clientutil.DescribeGroups(ctx, adm, names...)
 	if err != nil && len(described) == 0 {
 		return nil, fmt.Errorf("describe groups: %w", err)
@@ -216,9 +217,9 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 		}
 		d := &GroupDetails{
 			Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, GroupType: g.Type,
-			Coordinator: g.Coordinator, Members: g.Members,
+			Coordinator: g.Coordinator, Members: g.Members, reports: reportsOf(g),
 		}
-		d.Offsets = committed[name].Positions(d.Members)
+		d.Offsets = committed[name].Positions(d.Members, d.reports)
 		found[name], ordered, positions = d, append(ordered, d), append(positions, d.Offsets)
 	}
 	for i, offsets := range clientutil.AddLags(ctx, adm, positions...) {

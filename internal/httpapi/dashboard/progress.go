@@ -19,7 +19,11 @@ type LagPoint struct {
 
 // progress returns the reports on the topics that the viewer may describe.
 func (v *viewer) progress(all []progress.Topic) []progress.Topic {
-	return slices.DeleteFunc(slices.Clone(all), func(t progress.Topic) bool { return !v.sees(auth.Describe, auth.Topic(t.Name)) })
+	seen := slices.DeleteFunc(slices.Clone(all), func(t progress.Topic) bool { return !v.sees(auth.Describe, auth.Topic(t.Name)) })
+	for i := range seen {
+		seen[i].Gaps = nil // the lags already leave them out
+	}
+	return seen
 }
 
 // setProgress completes a viewer's copy of a group.

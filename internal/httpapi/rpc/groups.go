@@ -13,6 +13,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/progress"
 )
 
 // groups implements the GroupService.
@@ -24,12 +25,17 @@ func (h groups) ListGroups(ctx context.Context, _ *connect.Request[v1.ListGroups
 	if err != nil {
 		return nil, err
 	}
+	reports := clientutil.AllProgress(ctx, h.g.admin.kgo)
 	resp := &v1.ListGroupsResponse{}
 	for _, l := range listed.Sorted() {
 		if !h.g.sees(ctx, auth.Describe, auth.Cluster()) && !h.g.sees(ctx, auth.Describe, auth.Group(l.Group)) {
 			continue
 		}
-		resp.Groups = append(resp.Groups, &v1.GroupSummary{Group: l.Group, State: l.State, ProtocolType: l.ProtocolType, Coordinator: l.Coordinator})
+		summary := &v1.GroupSummary{Group: l.Group, State: l.State, ProtocolType: l.ProtocolType, Coordinator: l.Coordinator}
+		if h.g.sees(ctx, auth.Describe, auth.Group(l.Group)) {
+			summary.Progress = h.progress(ctx, reports[l.Group])
+		}
+		resp.Groups = append(resp.Groups, summary)
 	}
 	return connect.NewResponse(resp), nil
 }
@@ -44,8 +50,9 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", name, err)
 	}
+	reports := clientutil.GroupProgress(ctx, h.g.admin.kgo.Broker(int(d.Coordinator)), name)
 	resp := &v1.DescribeGroupResponse{
-		Group:    &v1.GroupSummary{Group: name, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator},
+		Group:    &v1.GroupSummary{Group: name, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator, Progress: h.progress(ctx, reports)},
 		Protocol: d.Protocol,
 	}
 	for _, m := range d.Members {
@@ -58,7 +65,7 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 		}
 		resp.Members = append(resp.Members, one)
 	}
-	if resp.Offsets, err = h.offsets(ctx, d); err != nil {
+	if resp.Offsets, err = h.offsets(ctx, d, reports); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(resp), nil
@@ -72,15 +79,25 @@ func (h groups) describe(ctx context.Context, name string) (clientutil.Group, er
 	})
 }
 
+// progress sums up the reports on the topics that the caller may describe.
+func (h groups) progress(ctx context.Context, reports []progress.Topic) *v1.GroupProgress {
+	hidden := func(t progress.Topic) bool { return !h.g.sees(ctx, auth.Describe, auth.Topic(t.Name)) }
+	s := progress.Summarize(slices.DeleteFunc(slices.Clone(reports), hidden))
+	if s == nil {
+		return nil
+	}
+	return &v1.GroupProgress{Verdict: string(s.Verdict), Reason: s.Reason, Warning: s.Warning, LagSeconds: s.LagSeconds}
+}
+
 func errNoGroup() error { return refuse(connect.CodeInvalidArgument, "the group has no name") }
 
 // offsets are what a group has committed, and how far behind that is.
-func (h groups) offsets(ctx context.Context, group clientutil.Group) ([]*v1.GroupOffset, error) {
+func (h groups) offsets(ctx context.Context, group clientutil.Group, reports []progress.Topic) ([]*v1.GroupOffset, error) {
 	committed, err := settled(ctx, func() (clientutil.GroupOffsets, error) { return group.Offsets(ctx, h.g.admin.Client) })
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", group.Name, err)
 	}
-	positions := committed.Positions(nil)
+	positions := committed.Positions(group.Members, reports)
 	clientutil.AddShareReports(ctx, h.g.admin.kgo, group.Name, positions)
 	positions = clientutil.AddLags(ctx, h.g.admin.Client, positions)[0]
 	var all []*v1.GroupOffset

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/progress"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
@@ -44,6 +45,8 @@ type Position struct {
 	deleted   bool // its topic
 	share     bool // the leader reports the lag
 	unstarted bool // the share group has not fetched yet, so it has no lag
+
+	gaps map[int32]progress.Gap // of its topic
 }
 
 // Members returns the members of a classic group. It is never nil.
@@ -65,14 +68,18 @@ func Members(g kadm.DescribedGroup) []Member {
 	return all
 }
 
-// Positions returns, in order, the partitions that a group has committed or that its members
-// are assigned. It is never nil. AddLags completes them.
-func Positions(committed kadm.OffsetResponses, members []Member) []Position {
+// consumerPositions is GroupOffsets.Positions for a consumer group.
+func consumerPositions(committed kadm.OffsetResponses, members []Member, reports []progress.Topic) []Position {
 	type key struct {
 		topic     string
 		partition int32
 	}
 	rows := make(map[key]Position)
+	gaps := make(map[string]map[int32]progress.Gap)
+	for _, t := range reports {
+		rows[key{t.Name, 0}] = Position{Topic: t.Name}
+		gaps[t.Name] = t.Gaps
+	}
 	committed.Each(func(o kadm.OffsetResponse) {
 		if o.At >= 0 {
 			rows[key{o.Topic, o.Partition}] = Position{Topic: o.Topic, Partition: o.Partition, Committed: &o.At}
@@ -87,6 +94,9 @@ func Positions(committed kadm.OffsetResponses, members []Member) []Position {
 		}
 	}
 	all := slices.AppendSeq([]Position{}, maps.Values(rows))
+	for i, p := range all {
+		all[i].gaps = gaps[p.Topic]
+	}
 	slices.SortFunc(all, Position.compare)
 	return all
 }
@@ -97,7 +107,6 @@ func (p Position) compare(q Position) int {
 
 // AddLags returns the positions of several groups with End and Lag, which stay null where a
 // partition's leader does not answer. It adds the other partitions of a consumer group's topics.
-// Without a commit, all records of a partition count as lag.
 func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) [][]Position {
 	topics := make(map[string]bool)
 	for _, positions := range groups {
@@ -123,7 +132,7 @@ func addLags(positions []Position, starts, ends kadm.ListedOffsets) []Position {
 			continue
 		}
 		for index := range ends[p.Topic] {
-			other := Position{Topic: p.Topic, Partition: index}
+			other := Position{Topic: p.Topic, Partition: index, gaps: p.gaps}
 			if _, listed := slices.BinarySearchFunc(positions, other, Position.compare); !listed && index >= 0 {
 				all = append(all, other)
 			}
@@ -134,15 +143,35 @@ func addLags(positions []Position, starts, ends kadm.ListedOffsets) []Position {
 		p := &all[i]
 		topic, _ := ends.Lookup(p.Topic, -1)
 		p.deleted = errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
-		from := p.Committed
-		if from == nil && !p.share {
-			from = Offset(starts, p.Topic, p.Partition)
-		}
-		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && from != nil && p.Lag == nil {
-			p.Lag = new(max(*p.End-*from, 0))
+		p.End = Offset(ends, p.Topic, p.Partition)
+		if p.Lag == nil {
+			p.Lag = p.lag(Offset(starts, p.Topic, p.Partition))
 		}
 	}
 	return all
+}
+
+// lag counts the offsets from the group's next record on. Without a commit, that is the partition's first. The lag
+// is nil if an offset is not known, or if the commit is beyond the end.
+func (p Position) lag(start *int64) *int64 {
+	from := p.Committed
+	if from == nil && !p.share {
+		from = start
+	}
+	if from == nil || p.End == nil {
+		return nil
+	}
+	if p.Committed != nil && *p.Committed > *p.End {
+		return nil
+	}
+	next := *from
+	if start != nil {
+		next = max(next, *start)
+	}
+	if gap := p.gaps[p.Partition]; gap.From <= next {
+		next = max(next, gap.To)
+	}
+	return new(max(*p.End-next, 0))
 }
 
 // TotalLag adds up the lag in topics that still exist. It is nil if some of that is not known.

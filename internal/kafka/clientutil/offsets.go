@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/progress"
 )
 
 // GroupOffsets are a consumer group's committed offsets, or a share group's start offsets.
@@ -20,7 +22,8 @@ type GroupOffsets struct {
 	// Reopens, from ShareProgress, has the partitions in which a redrive may have lowered the start.
 	Reopens kadm.TopicsSet
 
-	shares kadm.ShareOffsets // nil for a consumer group
+	isShare bool
+	shares  kadm.ShareOffsets
 }
 
 // FetchOffsets returns the offsets of each of the groups.
@@ -59,11 +62,11 @@ func (g Group) Offsets(ctx context.Context, adm *kadm.Client) (GroupOffsets, err
 	return o, o.Err
 }
 
-// Positions returns, in order, the partitions in which the group has an offset or a member. AddLags
-// completes them.
-func (o GroupOffsets) Positions(members []Member) []Position {
-	if o.shares == nil {
-		return Positions(o.At, members)
+// Positions returns, in order, the partitions in which the group has an offset or a member, and one of each
+// other topic that its coordinator reports on. It is never nil. AddLags completes them.
+func (o GroupOffsets) Positions(members []Member, reports []progress.Topic) []Position {
+	if !o.isShare {
+		return consumerPositions(o.At, members, reports)
 	}
 	all := []Position{}
 	for _, s := range o.shares.Sorted() {

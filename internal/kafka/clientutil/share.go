@@ -53,7 +53,7 @@ func ShareOffsets(ctx context.Context, adm *kadm.Client, names []string) map[str
 			if errors.Is(g.Err, kerr.GroupIDNotFound) || lacksAPI(g.Err) {
 				g.Err = nil
 			}
-			o := GroupOffsets{At: kadm.OffsetResponses{}, Err: g.Err, shares: g.Offsets}
+			o := GroupOffsets{At: kadm.OffsetResponses{}, Err: g.Err, shares: g.Offsets, isShare: true}
 			g.Offsets.Each(func(s kadm.ShareOffset) {
 				if s.Err != nil {
 					s.StartOffset = -1

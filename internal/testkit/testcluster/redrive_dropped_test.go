@@ -36,7 +36,7 @@ func (q letterQueue) delivers(rejects func(*kgo.Record) bool, want ...int64) {
 func (q letterQueue) awaitRedrivable(want int64) {
 	q.t.Helper()
 	testwait.For(q.t, "the dropped jobs", func() error {
-		positions := clientutil.ShareOffsets(q.t.Context(), q.admin, []string{q.name})[q.name].Positions(nil)
+		positions := clientutil.ShareOffsets(q.t.Context(), q.admin, []string{q.name})[q.name].Positions(nil, nil)
 		clientutil.AddShareReports(q.t.Context(), q.client, q.name, positions)
 		if sum := clientutil.SumShareReports(positions); sum == nil || sum.Unknown > 0 || *sum.Redrivable != want {
 			return fmt.Errorf("%+v, want %d", sum, want)

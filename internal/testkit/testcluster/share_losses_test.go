@@ -22,7 +22,7 @@ import (
 func (q letterQueue) awaitLosses(client *kgo.Client, dropped, removed int) {
 	q.t.Helper()
 	testwait.For(q.t, "the losses of "+q.name, func() error {
-		positions := clientutil.ShareOffsets(q.t.Context(), kadm.NewClient(client), []string{q.name})[q.name].Positions(nil)
+		positions := clientutil.ShareOffsets(q.t.Context(), kadm.NewClient(client), []string{q.name})[q.name].Positions(nil, nil)
 		clientutil.AddShareReports(q.t.Context(), client, q.name, positions)
 		for cause, want := range map[string]int{"dropped": dropped, "removed": removed} {
 			labels := fmt.Sprintf(`{cause=%q,group=%q,topic=%[2]q}`, cause, q.name)

@@ -24,6 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -187,7 +188,7 @@ func TestTieredReaders(t *testing.T) {
 	}
 }
 
-// TestTieredLag has a record that is five hours old, and many that are two hours old.
+// TestTieredLag has a record whose timestamp is five hours old, and many that are two hours old.
 func TestTieredLag(t *testing.T) {
 	t.Parallel()
 	s := startTiered(t, 1)
@@ -204,11 +205,19 @@ func TestTieredLag(t *testing.T) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 0, -1)
 	testwait.For(t, "a commit", func() error { return s.admin.CommitAllOffsets(t.Context(), "g", offsets) })
-	hours := func() int { return int(s.metric(t, 1, `raftsman_group_lag_seconds{group="g",topic="t"}`) / 3600) }
+	mustSucceed(t, clientutil.SetShareOffsets(t.Context(), s.client, "queue", offsets))
+	hours := func() int64 {
+		positions := clientutil.ShareOffsets(t.Context(), s.admin, []string{"queue"})["queue"].Positions(nil, nil)
+		clientutil.AddShareReports(t.Context(), s.client, "queue", positions)
+		return *positions[0].Queue.OldestAge / time.Hour.Milliseconds()
+	}
 	testwait.True(t, "the lag in records", func() bool { return s.metric(t, 1, `raftsman_group_lag_records{group="g",topic="t"}`) == 64 })
+	if got := s.metric(t, 1, `raftsman_group_lag_seconds{group="g",topic="t"}`); got > 600 {
+		t.Errorf("records that were just written have waited for %v s", got)
+	}
 	if got := hours(); got != 2 {
-		t.Errorf("the lag is %d hours without the store, want the lower bound of 2", got)
+		t.Errorf("the oldest job is %d hours old without the store, want the lower bound of 2", got)
 	}
 	s.store.Heal()
-	testwait.True(t, "the exact lag", func() bool { return hours() == 5 })
+	testwait.True(t, "the exact age", func() bool { return hours() == 5 })
 }
