@@ -178,7 +178,9 @@ func (b *Broker) alterTopicUnlessLost(ctx context.Context, t *cluster.Topic, c k
 	if err := b.alterTopic(t, c, tiering); err != nil {
 		return err
 	}
-	return check.decide(ctx, c, check.ofTopic(c, before, *t))
+	found := check.ofTopic(c, before, *t)
+	t.Mirror = t.Mirror.Remember(found)
+	return check.decide(ctx, c, found)
 }
 
 // alterTopic changes a topic's configuration, which is a copy.

@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -13,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // A lossCheck decides about the changes of one request. It remembers its counts, so that the check within
@@ -43,6 +46,9 @@ func (lc lossCheck) count(ctx context.Context, found []losses.Loss) {
 		maps.Copy(lc.counts, lc.b.Counter.Count(ctx, missing))
 	}
 	for i, l := range found {
+		if l.Kind == losses.DeadLetters && l.Of == losses.Topic {
+			found[i].Deletes = lc.receivesCopies(l.Name)
+		}
 		cut, deletes := cutOf(l)
 		if !deletes {
 			continue
@@ -52,6 +58,19 @@ func (lc lossCheck) count(ctx context.Context, found []losses.Loss) {
 			found[i].Count = lc.counts[cut]
 		}
 	}
+}
+
+// receivesCopies reports whether some group copies the keys and values of its failed jobs to a topic. Unlike a change
+// of the group's settings, a change of the topic's does not ask for their loss.
+func (lc lossCheck) receivesCopies(topic string) bool {
+	v := lc.b.Store.View()
+	brokers := lc.b.configs(v)
+	for _, g := range v.GroupConfigs {
+		if brokers.GroupValue(g.Config, config.DeadLetterTopic) == topic && brokers.ShareSettings(g.Config).CopyRecords {
+			return true
+		}
+	}
+	return false
 }
 
 // emptyProtected returns the protected topics that a change has been checked for, and that have no records.
@@ -98,7 +117,7 @@ func matters(c kafka.ConfigChange, t cluster.Topic) bool {
 
 // state returns the brokers' settings in a view, without topics and groups.
 func (lc lossCheck) state(v *cluster.View) losses.State {
-	s := losses.State{Brokers: lc.b.configs(v), Topics: map[string]losses.Settings{}, Groups: map[string]losses.Settings{}}
+	s := losses.State{Brokers: withLongestOffsets(v, lc.b.configs(v)), Topics: map[string]losses.Settings{}, Groups: map[string]losses.Settings{}}
 	for _, node := range slices.Sorted(maps.Keys(v.Configs)) {
 		own := v.Configs[node].Config
 		hasDefaults := slices.ContainsFunc(slices.Collect(maps.Keys(own)), config.IsTopicDefault)
@@ -107,6 +126,22 @@ func (lc lossCheck) state(v *cluster.View) losses.State {
 		}
 	}
 	return s
+}
+
+// withLongestOffsets replaces this node's --offsets-retention with the longest of all nodes, by which offsets expire.
+func withLongestOffsets(v *cluster.View, brokers config.Brokers) config.Brokers {
+	flags := config.Brokers{brokers[len(brokers)-1]}
+	own, _ := flags.Broker(config.OffsetsRetention)
+	longest := config.Number(own.Value)
+	for _, n := range v.Nodes {
+		if retention, err := units.ParseDuration(n.Flags[cluster.FlagOffsetsRetention]); err == nil {
+			longest = max(longest, config.Steps(cmp.Or(retention, -1), time.Minute))
+		}
+	}
+	static := losses.Settings{}
+	maps.Copy(static, flags[0].Values)
+	static[config.OffsetsRetention] = strconv.FormatInt(longest, 10)
+	return brokers.With(config.StaticBroker, static)
 }
 
 func (lc lossCheck) settingsOf(v *cluster.View, t cluster.Topic) losses.Settings {
@@ -121,7 +156,7 @@ func withFactor(t cluster.Topic, set losses.Settings) losses.Settings {
 
 // ofTopic returns what a change loses that makes next of a topic.
 func (lc lossCheck) ofTopic(c kafka.ConfigChange, t, next cluster.Topic) []losses.Loss {
-	if !matters(c, t) && !matters(c, next) {
+	if !matters(c, t) && !matters(c, next) && !t.Mirror.Active() {
 		return nil
 	}
 	v := lc.b.Store.View()

@@ -85,9 +85,10 @@ func TestPromotionNamesAnEarlierCompaction(t *testing.T) {
 		return nil
 	})
 	expectLine(t, 0, "", "mirror set east --unset cleanup.policy")
-	const named = "topic ledger was compacted here earlier"
+	const named = "topic ledger may lack records that the source has, because of its earlier cleanup.policy"
 	awaitLine(t, "mirror status east", named)
-	expectLine(t, 0, "", "mirror promote east", named)
+	expectLine(t, exitcode.Refused, "", "mirror promote east", named)
+	expectLine(t, 0, "", "mirror promote east --accept-loss", named)
 }
 
 func TestSwitchNamesLossesAndConsumers(t *testing.T) {

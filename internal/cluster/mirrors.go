@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/losses"
 )
 
 const kindMirror keyKind = "mirrors/"
@@ -80,6 +82,24 @@ type TopicMirror struct {
 	State     MirrorTopicState `json:"state"`
 	// Generation counts the topic's seals. Partitions ignore what an earlier generation says.
 	Generation int64 `json:"generation,omitempty"`
+	// RemovedBy lists, with commas, the settings that have let the copy remove records which its source keeps. It
+	// outlasts their correction, as the loss does. It is only reported, so a program that drops it misreads nothing.
+	RemovedBy string `json:"removed_by,omitempty"`
+}
+
+// Remember adds to RemovedBy the causes of those losses that a copy suffers at once.
+func (m TopicMirror) Remember(found []losses.Loss) TopicMirror {
+	if !m.Active() {
+		return m
+	}
+	settings := config.Items(m.RemovedBy)
+	for _, l := range found {
+		if l.AtOnce() && !slices.Contains(settings, l.Setting) {
+			settings = append(settings, l.Setting)
+		}
+	}
+	m.RemovedBy = strings.Join(settings, ",")
+	return m
 }
 
 // MirrorTopicState is how far a mirrored topic's promotion has come.

@@ -42,6 +42,8 @@ func TestServerWithoutVerdicts(t *testing.T) {
 	f("cleanup.policy", new("compact"), false, true)
 	f("retention.ms", new("90"), true, false)
 	f("retention.ms", new("-1"), false, false)
+	f("log.cleaner.max.compaction.lag.ms", new("1"), false, true)
+	f("remote.storage.enable", new("true"), false, false)
 	f("max.message.bytes", new("1000"), false, false)
 }
 

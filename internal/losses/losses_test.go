@@ -54,6 +54,14 @@ func TestBetween(t *testing.T) {
 	f("c:delete.topic.enable=false", "c:delete.topic.enable=false n:delete.topic.enable=true", "", "")
 	f("", "c:offsets.retention.minutes=60", Offsets, "from 7d to 1h")
 
+	f("", "t:max.compaction.lag.ms=1 t:segment.ms=1 t:max.message.bytes=9", "", "")
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact c:log.cleaner.max.compaction.lag.ms=1000", Records, "to 1s")
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:min.cleanable.dirty.ratio=0.1", Records, "from 0.5 to 0.1")
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:internal.segment.bytes=1024", Records, "segment.bytes goes from 256MiB to 1KiB")
+	f("t:remote.storage.enable=false", "t:remote.storage.enable=false t:remote.log.delete.on.disable=true", Records, "from false to true")
+	f("t:errors.deadletterqueue.group.enable=true", "t:errors.deadletterqueue.group.enable=true c:message.max.bytes=1024", DeadLetters, "to 1KiB")
+	f("c:offsets.retention.minutes=2147483647", "", Offsets, "from forever to 7d")
+
 	f("dlq:topic.name=a", "", DeadLetters, `topic.name goes from a to ""`)
 	f("dlq:topic.name=a", "dlq:topic.name=b g:share.delivery.count.limit=2", "", "")
 	f("dlq:topic.name=a dlq:copy.record.enable=true", "dlq:topic.name=a", DeadLetters, "from true to false")
@@ -82,6 +90,8 @@ func TestCuts(t *testing.T) {
 	f("t:min.compaction.lag.ms=9", "t:min.compaction.lag.ms=9 t:cleanup.policy=compact", Cut{Millis: 9, Bytes: -1})
 	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:delete.retention.ms=9", Cut{Millis: 9, Bytes: -1})
 	f("t:remote.storage.enable=true", "t:remote.storage.enable=false", Cut{Evicted: true})
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:max.compaction.lag.ms=9 t:min.compaction.lag.ms=5", Cut{Millis: 5, Bytes: -1, OnceMillis: 9})
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:segment.bytes=99", Cut{Bytes: -1, OnceBytes: 99})
 	f("", "c:offsets.retention.minutes=2", Cut{Millis: 120_000, Bytes: -1})
 }
 

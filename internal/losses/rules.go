@@ -163,7 +163,7 @@ func (t transition) withCut(l Loss, risk config.Risk) Loss {
 		return l
 	}
 	l.Protected = config.Protected(t.before.own) || config.Protected(t.after.own)
-	l.Compacts = risk.If == config.Compacted || risk.When == config.AddsCompact
+	l.Compacts = risk.Compacts()
 	limit := limitOf(l.Setting, l.To)
 	switch {
 	case risk.When == config.AddsDelete:

@@ -101,7 +101,9 @@ func (s *Service) localProgress(mirror string) progress {
 		if p, ok := s.opts.Replicas.Get(peers.PartitionID{TopicID: id, Index: r.Partition}); ok {
 			if now := p.Mirror().Progress(); r.End <= now.Offsets.HighWatermark && (now.Promoted || r.State != report.Promoted) {
 				r.Refusing, r.Bytes = p.Mirror().RefusesForGood(), p.Size()+p.Tier().State().Bytes()
-				r.WasCompacted = p.Mirror().WasCompacted()
+				compacts, _ := p.Mirror().Compaction()
+				r.Compacted = p.Mirror().Compacted()
+				r.WasCompacted = r.Compacted && !compacts
 				led[id] = append(led[id], r)
 			}
 		}

@@ -78,7 +78,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 			settings, found := p.settings(local, t)
 			if out.findings = append(out.findings, found...); !exists {
 				out.create = append(out.create, t)
-			} else if t.Partitions > local.Partitions || !maps.Equal(settings, local.Config) {
+			} else if t.Partitions > local.Partitions || !maps.Equal(settings, local.Config) || p.remember(local, t, settings) != local.Mirror {
 				out.update = append(out.update, t)
 			}
 			for name := range t.Skipped {

@@ -82,7 +82,7 @@ func (s *Service) countDeleted(ctx context.Context, v *cluster.View, found []set
 				count = counts[broker.TopicCut{Topic: topic, Cut: *e.Cut}]
 			}
 			deletes := count != losses.Count{}
-			losesRecords := deletes || e.Kind == report.LostRecords
+			losesRecords := deletes || e.Kind == report.LostRecords && !e.Past // no correction undoes that
 			e.Records += count.Records
 			e.Uncounted += count.Uncounted
 			e.Protected = e.Protected || losesRecords && config.Protected(v.Topics.Get(topic).Config)

@@ -49,6 +49,8 @@ type settingLoss struct {
 	Cut *losses.Cut `json:"cut,omitempty"`
 	// Overrides are the mirror's settings that cause the Cut, if the source's values are unknown.
 	Overrides []string `json:"overrides,omitempty"`
+	// Past says that the entry is about what earlier settings have removed. See earlierRemovals.
+	Past bool `json:"past,omitempty"`
 }
 
 // settingsLoss compares the source's settings with those that a promotion would put into effect here. It uses
@@ -70,7 +72,8 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 		maps.Copy(after.Groups[name], overrides)
 	}
 	all := []settingLoss{}
-	for _, l := range losses.Between(before, after) {
+	found := losses.Between(before, after)
+	for _, l := range found {
 		e := settingLoss{Lost: lostBy(l)}
 		if e.Lasting = l.Kind.Destroys(); e.Lasting {
 			e.Message += "; to avoid that, run " + p.remedy(l)
@@ -83,7 +86,7 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 		}
 		all = append(all, e)
 	}
-	return append(all, p.beginningRetention(unknown)...)
+	return append(all, slices.Concat(p.earlierRemovals(found), p.beginningRetention(unknown))...)
 }
 
 // beginningRetention names the limits that a promotion would put into effect for topics whose source is unknown.
@@ -133,7 +136,9 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 	lasting, others := report.Loss{}, report.Loss{}
 	for _, e := range found {
 		switch {
-		case e.Lasting && e.Deletes():
+		case e.Past && !slices.ContainsFunc(local[e.Topics[0]], mayLackRecords):
+			continue
+		case e.Past, e.Lasting && e.Deletes(), e.Kind == report.LossKind(losses.DeadLetters):
 		case len(e.Topics) > 0:
 			e.Lasting = e.Lasting && slices.ContainsFunc(local[e.Topics[0]], func(p report.Partition) bool {
 				return (p.End > p.Start || p.SourceEnd != nil && *p.SourceEnd > p.Start) && (e.Above == 0 || p.Bytes > e.Above)
@@ -147,20 +152,7 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 			others = append(others, e.Lost)
 		}
 	}
-	return append(append(lasting, others...), earlierCompactions(local)...)
-}
-
-// earlierCompactions names the copies that were compacted under an earlier policy. They are not lasting,
-// because the source may have had that policy too.
-func earlierCompactions(local map[string][]report.Partition) (all report.Loss) {
-	for topic, partitions := range local {
-		if slices.ContainsFunc(partitions, func(p report.Partition) bool { return p.WasCompacted }) {
-			all = append(all, report.Lost{Kind: report.LostRecords, Topics: []string{topic}, Count: 1, Message: "topic " + topic +
-				" was compacted here earlier, and may lack records that the source has; to copy it again, delete the topic here"})
-		}
-	}
-	slices.SortFunc(all, func(a, b report.Lost) int { return strings.Compare(a.Message, b.Message) })
-	return all
+	return append(append(lasting, others...), earlierCompactions(local, lasting)...)
 }
 
 // settingsOf leaves tiering out, because a copy has all records wherever it stores them.

@@ -71,9 +71,10 @@ func (r *round) create(ctx context.Context, p planner, topics []source.Topic) {
 	for i, checked := range r.opts.Broker.CreateTopics(ctx, specs) {
 		t := topics[i]
 		if r.failed("topic-not-created", t.Name, checked.Err); checked.Err == nil {
+			origin := cluster.TopicMirror{Name: r.name, ClusterID: r.source.ID, TopicID: t.ID, State: wantedState(r.mirror, t.Name)}
 			valid = append(valid, cluster.NewTopic{
 				Name: t.Name, Partitions: t.Partitions, ReplicationFactor: checked.ReplicationFactor, Provisional: checked.Provisional, Config: specs[i].Config,
-				Mirror: cluster.TopicMirror{Name: r.name, ClusterID: r.source.ID, TopicID: t.ID, State: wantedState(r.mirror, t.Name)},
+				Mirror: p.remember(cluster.Topic{Mirror: origin}, t, specs[i].Config),
 			})
 		}
 	}
@@ -98,6 +99,7 @@ func (r *round) update(ctx context.Context, p planner, topics []source.Topic) {
 	}
 	errs, rev := r.writer.EditTopics(ctx, names, func(i int, t *cluster.Topic) error {
 		next, _ := p.settings(*t, topics[i])
+		t.Mirror = p.remember(*t, topics[i], next)
 		t.Config, t.TieringEpoch, t.Partitions = next, p.view.TieringEpoch(*t, next), max(t.Partitions, topics[i].Partitions)
 		return p.brokers.CheckTopic(next)
 	})

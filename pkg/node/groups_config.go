@@ -27,12 +27,7 @@ func (g Groups) machine() group.Config {
 func (g Groups) static(set func(name, value string)) {
 	m := g.machine()
 	number := func(name string, n int64) { set(name, strconv.FormatInt(min(max(n, 1), math.MaxInt32), 10)) }
-	in := func(name string, d, unit time.Duration) {
-		if d < 0 {
-			d = replica.Forever
-		}
-		number(name, int64((d-1)/unit)+1) // adding to d would overflow
-	}
+	in := func(name string, d, unit time.Duration) { number(name, config.Steps(d, unit)) }
 	in("group.min.session.timeout.ms", m.MinSessionTimeout, time.Millisecond)
 	in("group.max.session.timeout.ms", m.MaxSessionTimeout, time.Millisecond)
 	in("offsets.retention.minutes", m.OffsetsRetention, time.Minute)

@@ -3,7 +3,9 @@ package mirrorcmd
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,15 +88,25 @@ func (p *promotion) recheckSettings(cmd *cobra.Command, m report.Mirror) error {
 	return fmt.Errorf("%w; the promotion is cancelled", refusal)
 }
 
-// warnOfOverrides names what a mirror's own settings do at once. Retention waits for the promotion, which names it.
+// warnOfOverrides names what a mirror's own settings can do at once. Retention waits for the promotion, which names it.
 func warnOfOverrides(cmd *cobra.Command, mirror string, overrides map[string]*string) {
-	name, source, here := "copies of mirror "+mirror, losses.Settings{config.DeletionProtection: "true"}, losses.Settings{config.DeletionProtection: "true"}
-	for _, setting := range []string{"cleanup.policy", config.DeletionProtection} {
-		if value := overrides[setting]; value != nil {
-			here[setting] = *value
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+		def, known := config.Topic(name)
+		value := overrides[name]
+		if !known || value == nil {
+			continue
 		}
-	}
-	for _, l := range losses.Between(losses.State{Topics: map[string]losses.Settings{name: source}}, losses.State{Topics: map[string]losses.Settings{name: here}}) {
-		output.Warnf(cmd.ErrOrStderr(), "%s, unless the source has that value too; this does not wait for a promotion", l)
+		for _, risk := range def.Loses() {
+			atOnce := risk.Compacts() || risk.Kind == losses.Protection
+			if !atOnce || !risk.When.Reaches(*value) {
+				continue
+			}
+			only := ""
+			if risk.If != "" {
+				only = " if " + string(risk.If)
+			}
+			output.Warnf(cmd.ErrOrStderr(), "topic copies of mirror %s %s with %s=%s%s, unless the source keeps no more; this does not wait for a promotion",
+				mirror, risk.Effect, name, config.Readable(name, *value), only)
+		}
 	}
 }

@@ -17,6 +17,9 @@ type Risk struct {
 	Sooner bool
 }
 
+// Compacts reports whether compaction causes the loss.
+func (r Risk) Compacts() bool { return r.If == Compacted || r.When == AddsCompact }
+
 // LossKind says what is lost.
 type LossKind string
 

@@ -37,7 +37,7 @@ func Plain(name, value string) (string, error) {
 	}
 	n, err := units.ParseSize(typed)
 	if !bytes {
-		n, err = steps(typed, step)
+		n, err = parseSteps(typed, step)
 	}
 	if err == nil && n < 0 {
 		err = Invalid("a value with a unit must not be negative")
@@ -48,6 +48,15 @@ func Plain(name, value string) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
+// Steps converts a duration to the value of an Int setting, and rounds up. A negative one is for ever, which becomes
+// the highest value.
+func Steps(d, step time.Duration) int64 {
+	if d < 0 {
+		return math.MaxInt32
+	}
+	return min(int64((d-1)/step)+1, math.MaxInt32) // adding to d could overflow
+}
+
 // endless returns the value of a retention that keeps everything. Kafka allows no negative one for offsets.
 func endless(name string) string {
 	if name == OffsetsRetention {
@@ -56,7 +65,7 @@ func endless(name string) string {
 	return "-1"
 }
 
-func steps(text string, step time.Duration) (int64, error) {
+func parseSteps(text string, step time.Duration) (int64, error) {
 	if n, err := units.ParseInt(text); err == nil {
 		return n, nil
 	}

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"math"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestUnits(t *testing.T) {
@@ -51,4 +53,18 @@ func TestEverySizeTakesAUnit(t *testing.T) {
 	if seen < 20 {
 		t.Errorf("found only %d sizes", seen)
 	}
+}
+
+func TestStepsDoNotOverflow(t *testing.T) {
+	f := func(d time.Duration, want int64) {
+		t.Helper()
+		if got := Steps(d, time.Minute); got != want {
+			t.Errorf("%v is %d minutes, want %d", d, got, want)
+		}
+	}
+	f(0, 1)
+	f(time.Minute, 1)
+	f(time.Minute+1, 2)
+	f(math.MaxInt64, 153722868)
+	f(-1, math.MaxInt32)
 }

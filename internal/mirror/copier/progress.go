@@ -127,6 +127,7 @@ func (p *progress) report(name string, m cluster.Mirror) (r report.Partition, le
 	r = report.Partition{
 		Topic: p.topic, Partition: p.index, Start: local.Offsets.Start, End: local.Offsets.HighWatermark,
 		Synced: position.Synced, Missed: local.Missed, OpenTransactions: local.OpenTransactions, Generation: local.Generation,
+		SourceStart: p.start,
 	}
 	if position != (partition.SourcePosition{}) {
 		r.SourceEnd = &position.SourceEnd

@@ -35,6 +35,10 @@ type Partition struct {
 	Bytes int64 `json:"bytes,omitempty"` // as retention.bytes counts them
 	// WasCompacted says that the copy was compacted under an earlier cleanup.policy.
 	WasCompacted bool `json:"was_compacted,omitempty"`
+	// Compacted says that compaction has run on the copy, under whichever settings.
+	Compacted bool `json:"compacted,omitempty"`
+	// SourceStart is the source's log start in its last response to this leader.
+	SourceStart int64 `json:"source_start,omitempty"`
 	// SourceEnd is the highest end that the source was seen to have, or null before the first contact.
 	SourceEnd *int64 `json:"source_end"`
 	// Lag is the number of offsets to copy. It is null unless the source has just responded, and the

@@ -96,13 +96,12 @@ func (m Mirror) Compaction() (compacted bool, deleteRetention time.Duration) {
 	return s.CleanupCompact, s.DeleteRetention
 }
 
-// WasCompacted reports whether compaction has run on this log, although the topic is not compacted now.
-func (m Mirror) WasCompacted() bool {
-	compacted, _ := m.Compaction()
+// Compacted reports whether compaction has run on this log.
+func (m Mirror) Compacted() bool {
 	m.p.mu.Lock()
 	log := m.p.log
 	m.p.mu.Unlock()
-	return !compacted && log != nil && log.Compacted().Seq > 0
+	return log != nil && log.Compacted().UpTo > 0
 }
 
 // StartWaits reports whether the log start should not rise yet, because replicas may be compacting.
