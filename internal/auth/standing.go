@@ -5,6 +5,7 @@ type Standing struct {
 	Caller
 	Super        bool `json:"super,omitempty"`
 	AllowUnnamed bool `json:"allow_unnamed,omitempty"` // a resource without any ACL is open to all
+	ReportOnly   bool `json:"report_only,omitempty"`   // the ACLs deny nothing
 	ReadsGroups  bool `json:"reads_groups,omitempty"`  // ACLs for groups have an effect
 }
 

@@ -21,7 +21,7 @@ func TestApplyAndExport(t *testing.T) {
 	document, empty := string(data), expectLine(t, 0, "", "export")
 	exports := func(want string) {
 		t.Helper()
-		expect.That(typed(t.Context(), "export")).Is(t, want, "", 0)
+		expect.That(expectLine(t, 0, "", "export", "left out the passwords of the users admin")).Is(t, want)
 	}
 	expectLine(t, 0, document, "apply -f - --dry-run", "create topic orders partitions: 2", "would make 11 changes")
 	expectLine(t, exitcode.Refused, strings.Replace(document, "factor: 1", "factor: 3", 1), "apply -f -", "nothing was changed: line 6: topic 007")

@@ -84,7 +84,7 @@ func TestCommandsOfMirrors(t *testing.T) {
 	expect(exitcode.Usage, "mirror create old --from user:"+password+"@kafka:9092")
 	expect(exitcode.Refused, create+"guest --dry-run", "orders: the mirror's user may not read it", "disk needed unknown")
 	expect(exitcode.Refused, create+"admin --dry-run --topics *,typo", "3 topics, 4 partitions", "taken: a topic with this name exists",
-		"collides with that of topic a_b", "typo: no topic", "table: delete.retention.ms is 1000", "guest: this SCRAM user", "add --acls", "quotas are not copied")
+		"collides with that of topic a_b", "typo: no topic", "table: delete.retention.ms is 1000", "guest, viewer: this SCRAM user", "add --acls", "quotas are not copied")
 	expect(0, create+"admin --dry-run --exclude taken,a.*,table", "2 topics, 3 partitions")
 	expect(exitcode.Usage, create+"admin --exclude [", "--exclude")
 	expect(0, create+"admin --dry-run --topics payments", "disk needed 0")
@@ -94,7 +94,7 @@ func TestCommandsOfMirrors(t *testing.T) {
 
 	try(mirrorCases[:5])
 	awaitStatus("", "partitions 3 copying progress 100%, 1 offset copied lag 0")
-	awaitStatus("", "failover loses nothing groups none")
+	awaitStatus("", "failover loses what is left out (3 topics, 4 users,")
 	expect(0, "mirror update old --exclude tmp-*")
 	awaitStatus("", "excluded tmp-*")
 	expect(0, "mirror update old --exclude=")

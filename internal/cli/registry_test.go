@@ -110,7 +110,7 @@ func TestSchemasFollowBackupsAndMirrors(t *testing.T) {
 	expectLine(t, 0, orderSchema(optionalNote), "schema register orders-value -"+restored, lost[strings.Index(lost, "id"):])
 
 	standby := " -b " + startOne(t).KafkaAddr()
-	expectLine(t, 0, "", "mirror create some --dry-run --topics orders --from "+primary.KafkaAddr()+standby, "leaves out the schema registry")
+	expectLine(t, 0, "", "mirror create some --dry-run --topics orders --from "+primary.KafkaAddr()+standby, "_raftsman_schemas: it is the schema registry")
 	if out, errs, code := typed(t.Context(), "mirror create east --config delete.retention.ms=1000 --from "+primary.KafkaAddr()+standby); code != 0 || strings.Contains(out+errs, "not copied") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}

@@ -137,7 +137,7 @@ func (m TopicMirror) reverts(last TopicMirror) bool {
 
 // Matches reports whether the mirror's patterns select a topic. They never select an internal one.
 func (m Mirror) Matches(topic string) bool {
-	return !strings.HasPrefix(topic, "__") && matchesAny(m.Topics, topic) && !m.Excludes(topic)
+	return !config.IsInternalTopic(topic) && matchesAny(m.Topics, topic) && !m.Excludes(topic)
 }
 
 // Excludes reports whether one of the mirror's exclusions covers a topic.

@@ -41,6 +41,18 @@ func (v *View) CanExclude(patterns []string) error {
 	return nil
 }
 
+// CanMirror returns an ErrInvalidMirror for a topic that some nodes would leave out of a mirror, or a pattern
+// that they could not read.
+func (v *View) CanMirror(names ...string) error {
+	for _, name := range names {
+		if strings.HasPrefix(name, "__") && v.Level.Level < featurelevel.UnderscoreMirrors {
+			return fmt.Errorf("%w: a name that begins with __, such as %s, needs feature level %d, and the cluster is at %d: "+
+				"upgrade all nodes and run raftsman cluster level --raise", ErrInvalidMirror, name, featurelevel.UnderscoreMirrors, v.Level.Level)
+		}
+	}
+	return nil
+}
+
 // CanConfigure returns an ErrInvalidMirror for topic settings that some nodes could not read.
 func (v *View) CanConfigure(settings map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
@@ -109,10 +121,19 @@ func checkPattern(pattern string) error {
 	if _, err := path.Match(pattern, ""); err != nil || pattern == "" || strings.Trim(pattern, legalNameBytes+`*?[]^\`) != "" {
 		return fmt.Errorf("%q is neither a topic's name nor a pattern with *, ? and [a-z]", pattern)
 	}
-	if strings.HasPrefix(pattern, "__") {
+	if config.IsInternalTopic(pattern) {
 		return fmt.Errorf("%q: internal topics are never mirrored", pattern)
 	}
 	return nil
+}
+
+// patterns returns all that the mirror's key has.
+func (m Mirror) patterns() []string {
+	all := slices.Concat(m.Topics, m.Exclude)
+	if m.Promote != nil {
+		all = append(all, m.Promote.Topics...)
+	}
+	return all
 }
 
 func (m Mirror) clone() Mirror {
@@ -177,6 +198,9 @@ func (v *View) changeMirror(name string, last, next Mirror) (Mirror, error) {
 		return last, err
 	}
 	if err := v.CanExclude(next.Exclude); err != nil && !slices.Equal(last.Exclude, next.Exclude) {
+		return last, err
+	}
+	if err := v.CanMirror(next.patterns()...); err != nil {
 		return last, err
 	}
 	if err := v.CanConfigure(next.Config); err != nil && !maps.Equal(last.Config, next.Config) {

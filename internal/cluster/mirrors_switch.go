@@ -175,12 +175,18 @@ func (s Switch) Seal(def Mirror) SwitchStep {
 			m.ID != "" && m.ClusterID != def.ClusterID:
 			return m, busyf("the source already has a mirror %s: choose another --reverse-name", name)
 		}
-		if _, err := v.Sealable(name, def); err != nil {
+		topics, err := v.Sealable(name, def)
+		if err != nil {
 			return m, err
+		}
+		for _, t := range topics {
+			if err := v.CanMirror(t.Name); err != nil {
+				return m, err
+			}
 		}
 		next := def.clone()
 		next.Paused, next.Promote, next.Promoted = false, nil, false
-		next, err := v.changeMirror(name, Mirror{ID: uuid.New().String()}, next)
+		next, err = v.changeMirror(name, Mirror{ID: uuid.New().String()}, next)
 		next.Switch = Switch{ID: s.ID, State: SwitchSealed, Peer: s.Peer}
 		return next, err
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"uuid"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -81,7 +80,7 @@ func (typed typedTopic) apply(name string, last Topic, defaults Defaults) (t Top
 	switch {
 	case typed.ID != "" && typed.ID != last.ID:
 		return t, false, errors.New("it is incomplete, and its topic_id is not that of a known topic: leave topic_id out")
-	case typed.Delete && (last.ID == "" || strings.HasPrefix(name, "__")):
+	case typed.Delete && (last.ID == "" || config.IsInternalTopic(name)):
 		return t, false, errors.New("there is no such topic to delete, or it is an internal one")
 	case typed.Delete:
 		if earlier, _ := typedConfig(last.Config, typed.Config); config.Protected(last.Config) || config.Protected(earlier) {
@@ -98,7 +97,7 @@ func (typed typedTopic) apply(name string, last Topic, defaults Defaults) (t Top
 		t.Replicas = typed.Replicas
 	case t.Partitions < last.Partitions:
 		return t, false, fmt.Errorf("%d partitions: the topic has %d, and can't shrink", t.Partitions, last.Partitions)
-	case t.Partitions != last.Partitions && strings.HasPrefix(name, "__"):
+	case t.Partitions != last.Partitions && config.IsInternalTopic(name):
 		return t, false, errors.New("the partitions of an internal topic can't be changed")
 	case t.Partitions != last.Partitions && config.IsRegistry(name, last.Config):
 		return t, false, errors.New("the schema registry's topic has one partition")

@@ -30,6 +30,7 @@ type Document struct {
 	users   map[string]user
 	acls    map[auth.ACL]int // with the line
 	quotas  map[auth.Entity]quota
+	open    map[string]int // the entries of open-access, with their lines
 
 	warnings []Problem
 }

@@ -29,8 +29,12 @@ func (c *Cluster) Export(ctx context.Context) (_ *Document, leftOut []string, _ 
 	}
 	if config.IsRegistry(config.SchemasTopic, s.topics[config.SchemasTopic].config) {
 		delete(s.topics, config.SchemasTopic)
+		s.leaveOut("the schema registry in topic %s: a mirror, a backup or raftsman schema import copies it", config.SchemasTopic)
 	}
 	s.keepRetention()
+	if err := c.accountForRest(ctx, s); err != nil {
+		return nil, nil, err
+	}
 	s.dropRefused("the cluster", s.cluster.config, config.Broker)
 	for name, t := range s.topics {
 		s.dropRefused("topic "+name, t.config, config.Topic)
@@ -53,36 +57,19 @@ func (s *state) noteUnknown(r *description, source config.Source, find func(stri
 	for _, e := range r.Configs {
 		if _, known := find(e.Name); config.Source(e.Source) == source && (!known || e.Value == nil) {
 			s.leaveOut("%s of %s: raftsman has no such setting", e.Name, cmp.Or(of, "the cluster"))
+		} else if config.Source(e.Source) == source && !managed(e.Name) {
+			s.leaveOut("%s of %s: it belongs to a reassignment", e.Name, cmp.Or(of, "the cluster"))
 		}
 	}
 }
 
-// noteKafkaBroker names what a Kafka broker has in its own configuration, and raftsman takes for the whole
-// cluster. It keeps the broker's retention for the export.
+// noteKafkaBroker keeps a Kafka broker's retention for the export.
 func (s *state) noteKafkaBroker(r *description) {
 	const onlyInKafka = "replica.socket.timeout.ms"
 	if !slices.ContainsFunc(r.Configs, func(e kmsg.DescribeConfigsResponseResourceConfig) bool { return e.Name == onlyInKafka }) {
 		return
 	}
 	s.brokerRetention = brokerRetention(r)
-	for _, e := range r.Configs {
-		if isRetention(e.Name) {
-			continue
-		}
-		def, known := config.Broker(e.Name)
-		source := config.Source(e.Source)
-		if known && def.Inert == "" && e.Value != nil && (source == config.StaticBroker || source == config.DynamicBroker) &&
-			(!def.ReadOnly || isTopicDefault(e.Name)) {
-			s.leaveOut("%s=%s of broker %s: a single broker's settings are not exported, so set its equivalent under cluster.config if you rely on it",
-				e.Name, *e.Value, r.ResourceName)
-		}
-	}
-}
-
-func isTopicDefault(setting string) bool {
-	return slices.ContainsFunc(config.TopicNames(), func(name string) bool {
-		return slices.ContainsFunc(config.Synonyms(name), func(s config.Synonym) bool { return s.Name == setting })
-	})
 }
 
 // dropRefused removes the settings that Parse would refuse.

@@ -18,6 +18,7 @@ import (
 // Format writes the document without passwords. Equal documents give equal bytes.
 func (d *Document) Format() ([]byte, error) {
 	top := object()
+	putSection(top, openAccess, d.open, strings.Compare, func(name string, _ int) *yaml.Node { return text(name) })
 	if d.cluster.config != nil {
 		put(top, "cluster", withSettings(object(), d.cluster.config))
 	}

@@ -47,7 +47,7 @@ func Parse(data []byte, passwords Passwords) (*Document, error) {
 		if err := top.Decode(new(any)); err != nil { // repeated keys, and aliases without an end
 			return nil, errors.New(strings.NewReplacer("yaml: unmarshal errors:\n  ", "", "\n  ", "\n").Replace(err.Error()))
 		}
-		for key, f := range p.object(newField("the file", top.Line, top), "cluster", "topics", "groups", "users", "acls", "quotas") {
+		for key, f := range p.object(newField("the file", top.Line, top), "cluster", "topics", "groups", "users", "acls", "quotas", openAccess) {
 			parts[key] = append(parts[key], f)
 		}
 	}
@@ -58,6 +58,7 @@ func Parse(data []byte, passwords Passwords) (*Document, error) {
 		users:   section(&p.reader, parts["users"], p.user),
 		acls:    section(&p.reader, parts["acls"], p.acl),
 		quotas:  section(&p.reader, parts["quotas"], p.quota),
+		open:    section(&p.reader, parts[openAccess], p.openEntry),
 	}
 	for _, key := range []string{"groups", "users", "acls", "quotas"} {
 		managed := slices.ContainsFunc(parts[key], func(f field) bool { return !f.blank() })

@@ -16,6 +16,7 @@ import (
 type credential struct{ user, password string }
 
 func (p *planner) planAccess() {
+	p.checkOpenAccess()
 	if p.want.users != nil {
 		p.planUsers()
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -20,6 +21,8 @@ import (
 type Cluster struct {
 	Node   kmsg.Requestor
 	NodeID int32
+	// Client reaches all brokers. Only Export uses it.
+	Client *kgo.Client
 	// Others are the other brokers, by their ids.
 	Others map[int32]kmsg.Requestor
 	// User is the caller's name, if it logs in with a password.
@@ -69,7 +72,7 @@ func (c *Cluster) read(ctx context.Context, want *Document, allGroups bool) (*st
 		{"the cluster's settings", want.cluster.config != nil, func() error { return c.readCluster(ctx, s) }},
 		{"the topics", want.cluster.config != nil || want.topics != nil, func() error { return c.readTopics(ctx, s, want) }},
 		{"the groups' settings", want.groups != nil, func() error { return c.readGroups(ctx, s, want, allGroups) }},
-		{"the ACLs", want.acls != nil || want.users != nil, func() error { return c.readACLs(ctx, s) }},
+		{"the ACLs", want.acls != nil || want.users != nil || want.open != nil, func() error { return c.readACLs(ctx, s) }},
 		{"the users", want.users != nil, func() error { return c.readUsers(ctx, s, want) }},
 		{"the quotas", want.quotas != nil, func() error { return c.readQuotas(ctx, s) }},
 	} {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/census"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -98,26 +99,12 @@ func (c *Cluster) refuses(ctx context.Context, name, password string) (bool, err
 }
 
 func (c *Cluster) readQuotas(ctx context.Context, s *state) error {
-	resp, err := new(kmsg.DescribeClientQuotasRequest).RequestWith(ctx, c.Node)
-	if err != nil {
-		return err
-	}
-	for _, entry := range resp.Entries {
-		var entity auth.Entity
-		for _, given := range entry.Entity {
-			for _, part := range entity.Parts() {
-				if part.Type == given.Type && given.Name == nil {
-					*part.Selector = auth.Default()
-				} else if part.Type == given.Type {
-					*part.Selector = auth.Named(*given.Name)
-				}
-			}
-		}
-		limits := auth.Limits{}
-		for _, v := range entry.Values {
-			limits[v.Key] = v.Value
-		}
+	all, err := census.ReadQuotas(ctx, c.Node)
+	for entity, limits := range all.Limits {
 		s.quotas[entity] = quota{limits: limits}
 	}
-	return clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
+	for _, entity := range all.Foreign {
+		s.leaveOut("the quota of %s: raftsman has no quotas of this type", entity)
+	}
+	return err
 }

@@ -79,6 +79,8 @@ const (
 	InheritedDefaults = 9
 	// HostLimits has max.connections.per.ip and its overrides in etcd.
 	HostLimits = 9
+	// UnderscoreMirrors has mirrored topics, and patterns of mirrors, that begin with two underscores.
+	UnderscoreMirrors = 9
 )
 
 // Node is a node as its level is judged.

@@ -79,8 +79,27 @@ func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirro
 	for i, e := range m.SettingsLoss {
 		m.SettingsLoss[i] = visibleLoss(e, hidden, may)
 	}
+	m.LeftOut = visibleLeftOut(all.LeftOut, may)
 	m.SourceError = maskNames(m.SourceError, hidden)
 	return m
+}
+
+// visibleLeftOut keeps each entry's kind and count, so that no caller takes an omission for none.
+func visibleLeftOut(all report.LeftOut, may func(auth.Resource) bool) report.LeftOut {
+	shown := slices.Clone(all)
+	for i, e := range shown {
+		visible := true
+		switch e.Kind {
+		case report.OmittedTopic, report.OmittedTopicSetting:
+			visible = may(auth.Topic(e.Name))
+		case report.OmittedGroup, report.OmittedGroupSetting:
+			visible = may(auth.Group(e.Name))
+		}
+		if !visible || slices.ContainsFunc(e.Topics, func(topic string) bool { return !may(auth.Topic(topic)) }) {
+			shown[i] = report.Omission{Kind: e.Kind, Name: hiddenName, Count: e.Count, Message: "it concerns something that you may not describe"}
+		}
+	}
+	return shown
 }
 
 // visibleRefusal is the response to a change that would lose what the source keeps.

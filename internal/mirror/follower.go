@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/census"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/loss"
@@ -46,8 +47,10 @@ type follower struct {
 	brokers   source.Brokers
 	synced    source.Cluster // the last reading whose settings were copied
 	applied   int64          // the revision of the key whose settings the topics have
+	censusDue time.Time
 
 	// term.mu guards these.
+	census     *census.Census // only run changes it
 	observed   observation
 	freshUntil time.Time
 	readAt     time.Time // of observed.Reading
@@ -91,6 +94,7 @@ func (f *follower) run(ctx context.Context) {
 		wg.Wait()
 		f.disconnect()
 		f.still = stillness{}
+		f.censusDue = time.Time{}
 		f.mu.Lock()
 		f.observed.Waiting = nil
 		f.mu.Unlock()
@@ -120,6 +124,9 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 	}
 	if !r.compared {
 		r.compareGroupSettings()
+	}
+	if r.census != nil {
+		r.result.LeftOut = r.comparison().LeftOut()
 	}
 	size := 0
 	for _, t := range r.source.Topics {
@@ -188,9 +195,13 @@ func (r *round) advance(ctx context.Context) (err error) {
 	}
 	if !r.mirror.Switching() { // clients wait
 		r.brokers.Read(ctx, r.client, r.source)
+		r.takeCensus(ctx)
 	}
 	r.reverse(ctx)
 	r.syncTopics(ctx)
+	if r.census != nil {
+		r.report(r.comparison().Withheld()...)
+	}
 	r.result.Ends = r.listEnds(ctx)
 	local := r.gather(ctx, r.view, r.name)
 	r.syncOffsets(ctx, local)
@@ -243,7 +254,7 @@ func (r *round) syncACLs(ctx context.Context, arriving []source.Topic) []source.
 	for _, t := range arriving {
 		names = append(names, t.Name)
 	}
-	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.AllowUnnamed, r.opts.Audit)
+	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.Openness.Unnamed, r.opts.Audit)
 	if r.report(found...); err != nil {
 		r.report(finding(report.Warning, "acls-not-copied", "", "ACLs cannot be copied, so new topics wait: %v", err))
 		return nil

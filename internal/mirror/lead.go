@@ -110,6 +110,7 @@ func (t *term) observation(mirror string) observation {
 	o, settings := t.lastRound(mirror)
 	v := t.opts.Store.View()
 	o.SettingsLoss = t.plannerOf(v, mirror, v.Mirrors[mirror]).settingsLoss(settings)
+	o.SettingsLoss = append(o.SettingsLoss, t.lockouts(v, mirror)...)
 	return o
 }
 

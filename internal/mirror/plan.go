@@ -42,7 +42,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 	note := func(severity report.Severity, code, subject, format string, args ...any) {
 		out.findings = append(out.findings, finding(severity, code, subject, format, args...))
 	}
-	taken, retired, skipped := map[string]string{}, p.retired(), map[string][]string{}
+	taken, retired := map[string]string{}, p.retired()
 	out.accounted = map[string]bool{}
 	leaveOut := "leave the source's behind with raftsman mirror set " + p.name + " --exclude"
 	if p.view.SwitchLevel() != nil {
@@ -57,6 +57,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 			note(report.Warning, "topic-excluded", t.Name, "the topic was mirrored before it was excluded, so it is still copied and promoted: to end that, delete it here, which destroys the copy")
 		}
 		switch other := taken[strings.ReplaceAll(t.Name, ".", "_")]; {
+		case p.view.CanMirror(t.Name) != nil && local.Mirror.Name != p.name: // see leftout.Comparison.Withheld
 		case exists && local.Mirror.Name != p.name:
 			note(report.Error, topicExists, t.Name, "a local topic has this name, so the source's is not copied: delete the local topic, which destroys its records, or %s", leaveOut)
 			if retired[t.Name] || local.Mirror.Active() && copies(local.Mirror, local.Mirror.Name, src.ID, t) {
@@ -81,15 +82,7 @@ func (p planner) plan(src source.Cluster) (out plan) {
 			} else if t.Partitions > local.Partitions || !maps.Equal(settings, local.Config) || p.remember(local, t, settings) != local.Mirror {
 				out.update = append(out.update, t)
 			}
-			for name := range t.Skipped {
-				if _, set := settings[name]; !set {
-					skipped[name] = append(skipped[name], t.Name)
-				}
-			}
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(skipped)) {
-		note(report.Note, "setting-skipped", name, "the source's value is not copied (topics: %d, such as %s): set it here if you need it", len(skipped[name]), skipped[name][0])
 	}
 	if len(src.Topics) == 0 {
 		note(report.Warning, "no-topics", "", "no topic of the source matches: check the mirror's patterns, and that its user may describe the topics")

@@ -51,7 +51,7 @@ func TestPlan(t *testing.T) {
 	f("C", source.Topic{Name: "a", ID: "S", Partitions: 2}, "")
 	f("C", source.Topic{Name: "a", ID: "S", Partitions: 3}, "update")
 	f("C", source.Topic{Name: "a", ID: "S", Config: pairs("retention.ms=1")}, "update")
-	f("C", source.Topic{Name: "a", ID: "S", Skipped: pairs("flush.ms=1")}, "setting-skipped")
+	f("C", source.Topic{Name: "a", ID: "S", Skipped: pairs("flush.ms=1")}, "")
 	f("C", source.Topic{Name: "a", ID: "recreated", Partitions: 3}, "")
 	f("other", source.Topic{Name: "a", ID: "S", Partitions: 3}, "")
 	f("C", source.Topic{Name: "done", ID: "S", Partitions: 3}, "")

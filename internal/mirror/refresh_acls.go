@@ -21,7 +21,7 @@ func (s *Service) refreshACLs(ctx context.Context, name string) {
 	client, err := s.connect(ctx, m)
 	if err == nil {
 		defer client.Close()
-		_, err = acls.Sync(ctx, client, s.opts.Store, name, m, nil, s.opts.AllowUnnamed, s.opts.Audit)
+		_, err = acls.Sync(ctx, client, s.opts.Store, name, m, nil, s.opts.Openness.Unnamed, s.opts.Audit)
 	}
 	if err != nil {
 		s.opts.Logger.Warn("cannot copy ACLs before a promotion", "mirror", name, "err", err)

@@ -33,6 +33,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/census"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -52,8 +53,8 @@ var errSelf = errors.New("the source is this cluster itself: give the address of
 type Options struct {
 	Self      int32
 	ClusterID string // as Kafka clients see it
-	// AllowUnnamed says that a resource without ACLs is open to all users.
-	AllowUnnamed bool
+	// Openness is what this node allows without an ACL.
+	Openness census.Openness
 
 	Sources      source.Connector
 	Store        *cluster.Store

@@ -139,6 +139,7 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 		case e.Past && !slices.ContainsFunc(local[e.Topics[0]], mayLackRecords):
 			continue
 		case e.Past, e.Lasting && e.Deletes(), e.Kind == report.LossKind(losses.DeadLetters):
+		case e.Kind == report.LostAccess: // also to an empty topic
 		case len(e.Topics) > 0:
 			e.Lasting = e.Lasting && slices.ContainsFunc(local[e.Topics[0]], func(p report.Partition) bool {
 				return (p.End > p.Start || p.SourceEnd != nil && *p.SourceEnd > p.Start) && (e.Above == 0 || p.Bytes > e.Above)

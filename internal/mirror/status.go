@@ -25,6 +25,7 @@ type observation struct {
 	Findings     []report.Finding `json:"findings,omitempty"`
 	Reading      *loss.Reading    `json:"reading,omitempty"`
 	SettingsLoss []settingLoss    `json:"settings_loss"`
+	LeftOut      report.LeftOut   `json:"left_out"`
 	// Ends are the last known ones of paused, promoting and promoted topics.
 	Ends  source.Ends `json:"ends,omitempty"`
 	Fresh bool        `json:"fresh,omitempty"` // the source has just reported Ends
@@ -158,6 +159,8 @@ func describe(v *cluster.View, name string, local map[string][]report.Partition,
 	}
 	if r.Loss, r.SettingsLoss = statusLoss(v, r, local, o), weigh(o.SettingsLoss, local, o); m.Promoted || m.Sealing() {
 		r.SettingsLoss = report.Loss{}
+	} else {
+		r.LeftOut = o.LeftOut
 	}
 	return r
 }

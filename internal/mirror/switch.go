@@ -162,9 +162,9 @@ func (s *Service) tryReverse(ctx context.Context, v *cluster.View, name string, 
 			err = fmt.Errorf("topic %s: %w", t.Name, t.Err)
 		}
 	}
-	if err == nil && m.ACLs {
+	if err == nil {
 		var found []report.Finding
-		found, err = acls.Check(ctx, client, v, name, m)
+		found, _, err = acls.Check(ctx, client, v, name, m)
 		err = cmp.Or(err, firstError(found))
 	}
 	if err == nil && failback {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/raftsman/raftsman/internal/census"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/mirror"
 	"github.com/raftsman/raftsman/internal/mirror/copier"
@@ -16,7 +17,7 @@ func (n *Node) openMirrors() error {
 		DiskFull: n.monitor.Full, Logger: n.log, Now: n.clock.Now,
 	})
 	n.mirrors = mirror.New(mirror.Options{
-		Self: n.ID(), ClusterID: n.ClusterID(), AllowUnnamed: n.cfg.Security.ACLAllowUnnamed,
+		Self: n.ID(), ClusterID: n.ClusterID(), Openness: n.openness(),
 		Sources: sources, Store: n.store, Net: n.host.Net(), Peers: n.peers,
 		Replicas: n.replicas, Broker: n.broker, Copier: n.copier, Coordinators: n.transactions, Logger: n.log, Audit: n.gate.Record,
 		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.clock.Now, Secured: n.cfg.Security.Enabled}),
@@ -24,4 +25,10 @@ func (n *Node) openMirrors() error {
 	check := mirror.HealthCheck{Copies: n.copier, Latest: n.mirrors.Latest}
 	n.cfg.board.Watch(func() []jobs.Problem { return check.Problems(n.store.View(), n.replicas.Partitions()) })
 	return n.metrics.Register(mirror.Collector{Copies: n.copier, Latest: n.mirrors.Latest})
+}
+
+// openness returns what this node allows without an ACL.
+func (n *Node) openness() census.Openness {
+	s := n.cfg.Security
+	return census.Openness{Everything: !s.Enabled || s.ACLReportOnly, Unnamed: s.ACLAllowUnnamed}
 }

@@ -17,6 +17,7 @@ func (n *Node) preflight(ctx context.Context, name string, m cluster.Mirror) (re
 	}
 	return preflight.Target{
 		View: v, DefaultFactor: n.broker.Defaults().ReplicationFactor, LargestBatch: n.replicas.LargestBatch(v),
+		Brokers: n.replicas.Configs(v), Openness: n.openness(),
 		Sources: source.Connector{CredentialsDir: n.cfg.MirrorCredentialsDir, Dial: n.cfg.DialMirror}, CheckNodes: n.mirrors.CheckNodes,
 	}.Check(ctx, name, m)
 }

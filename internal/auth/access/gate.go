@@ -187,6 +187,7 @@ func (g *Gate) Standing(c *auth.Caller) auth.Standing {
 	return auth.Standing{
 		Caller: auth.Caller{Principal: c.Principal, Alias: c.Alias, Host: c.Host, Groups: c.Groups, UnknownGroups: c.UnknownGroups},
 		Super:  g.Super(c), AllowUnnamed: g != nil && g.opts.AllowUnnamed, ReadsGroups: g != nil && g.opts.Tokens.ReadsGroups(),
+		ReportOnly: g != nil && g.opts.ReportOnly,
 	}
 }
 

@@ -93,7 +93,7 @@ func controller(ctx context.Context, client *kgo.Client) (*clusterfile.Cluster, 
 				return cmdutil.TryLogin(ctx, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), user, password, mechanism)
 			}
 			delete(others, b.NodeID)
-			return &clusterfile.Cluster{Node: client.Broker(int(b.NodeID)), NodeID: b.NodeID, Others: others, User: login.User, LogIn: logIn}, nil
+			return &clusterfile.Cluster{Node: client.Broker(int(b.NodeID)), NodeID: b.NodeID, Client: client, Others: others, User: login.User, LogIn: logIn}, nil
 		}
 	}
 	return nil, errors.New("the node knows no controller; see raftsman cluster health")

@@ -72,6 +72,7 @@ func (d *definition) create(cmd *cobra.Command, name string, validateOnly bool) 
 	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { findingLines(w, important, "--dry-run -o json") }); err != nil {
 		return err
 	}
+	leftOutLines(cmd.ErrOrStderr(), plan.LeftOut)
 	if !plan.Feasible {
 		return exitcode.With(exitcode.Refused, fmt.Errorf("mirror %s was not created, because it could not run; check --from and --credentials against the errors above", name))
 	}
@@ -92,5 +93,9 @@ func planTable(w io.Writer, p report.Preflight) {
 		fmt.Fprintln(w)
 	}
 	findingLines(w, p.Findings, "-o json")
+	if len(p.LeftOut) > 0 {
+		fmt.Fprintln(w)
+		leftOutLines(w, p.LeftOut)
+	}
 	fmt.Fprintln(w, "\nnothing was changed")
 }

@@ -12,7 +12,7 @@ import (
 
 // acceptLoss shows the loss and asks for confirmation. That can take long, so it returns a new outcome.
 func (p *promotion) acceptLoss(cmd *cobra.Command, o outcome) (outcome, error) {
-	output.Warnf(cmd.ErrOrStderr(), "a forced promotion loses what was not copied, and transactions across partitions may be incomplete; last known loss: %s", lossSummary(o.Loss))
+	output.Warnf(cmd.ErrOrStderr(), "a forced promotion loses what was not copied, and transactions across partitions may be incomplete; last known loss of what it copies: %s", lossSummary(o.Loss))
 	if err := output.RenderTo(cmd.ErrOrStderr(), func(w io.Writer) { lossTable(w, o.Loss, shownRows) }); err != nil {
 		return o, err
 	}

@@ -18,16 +18,27 @@ func (n *nodes) withPartitions(cmd *cobra.Command, name string) (m report.Mirror
 	return m, err
 }
 
-// failoverSummary adds what the settings would lose to the lossSummary.
+// failoverSummary is "nothing" only if that is true of the whole source.
 func failoverSummary(m report.Mirror) string {
-	const deleted = "what the settings here delete or skip"
-	switch {
-	case len(m.SettingsLoss.Lasting()) == 0:
-		return lossSummary(m.Loss)
-	case len(m.Loss) == 0:
-		return deleted
+	var parts []string
+	if len(m.Loss) > 0 {
+		parts = append(parts, lossSummary(m.Loss))
 	}
-	return lossSummary(m.Loss) + ", " + deleted
+	lasting := m.SettingsLoss.Where(func(e report.Lost) bool { return e.Lasting })
+	lockouts := lasting.Where(func(e report.Lost) bool { return e.Kind == report.LostAccess })
+	if len(lasting) > len(lockouts) {
+		parts = append(parts, "what the settings here delete or skip")
+	}
+	if len(lockouts) > 0 {
+		parts = append(parts, "the access of clients without ACLs")
+	}
+	if len(m.LeftOut) > 0 {
+		parts = append(parts, "what is left out ("+m.LeftOut.Summary()+")")
+	}
+	if m.LeftOut == nil && len(parts) == 0 {
+		return "no copied records or offsets; the rest of the source was not compared"
+	}
+	return cmp.Or(strings.Join(parts, ", "), "nothing")
 }
 
 // lossSummary adds up each kind.

@@ -99,3 +99,10 @@ func findingLines(w io.Writer, findings []report.Finding, forAll string) {
 		findings = findings[n:]
 	}
 }
+
+// leftOutLines names what the source has, and the mirror does not copy.
+func leftOutLines(w io.Writer, all report.LeftOut) {
+	for _, line := range all.Lines() {
+		linef(w, "%s", line)
+	}
+}

@@ -121,6 +121,7 @@ func (p *promotion) run(cmd *cobra.Command) error {
 			output.Warnf(cmd.ErrOrStderr(), "%s", textio.Printable(f.Message))
 		}
 	}
+	leftOutLines(cmd.ErrOrStderr(), m.LeftOut)
 	if p.wish.Force {
 		if before, err = p.acceptLoss(cmd, before); err != nil {
 			return err

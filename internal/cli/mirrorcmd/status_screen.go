@@ -53,6 +53,10 @@ func statusScreen(w io.Writer, mirrors []report.Mirror, partitions bool) {
 			fmt.Fprintln(w)
 			findingLines(w, m.Findings, "-o json")
 		}
+		if len(m.LeftOut) > 0 {
+			fmt.Fprintln(w)
+			leftOutLines(w, m.LeftOut)
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ func (s *switching) run(cmd *cobra.Command, name string) error {
 	d.Waiting = func(why string) { shown.Note("waiting: " + output.FirstLine([]byte(why))) }
 	d.Passed = func(what string) {
 		shown.End()
-		fmt.Fprintln(cmd.ErrOrStderr(), what)
+		linef(cmd.ErrOrStderr(), "%s", what)
 	}
 	if s.cancel {
 		found, err := d.Cancel(cmd.Context())

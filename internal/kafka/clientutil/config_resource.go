@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -66,4 +67,21 @@ func SendAlteration(ctx context.Context, client kmsg.Requestor, resource kmsg.In
 	}
 	result = resp.Resources[0]
 	return result, Code(result.ErrorCode, result.ErrorMessage)
+}
+
+// ListConfigResources lists the resources of some types that have settings, or without a type all. It fails with
+// kerr.UnsupportedVersion before Kafka 4.1.
+func ListConfigResources(ctx context.Context, client kmsg.Requestor, types ...kmsg.ConfigResourceType) ([]kmsg.ListConfigResourcesResponseConfigResource, error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	for _, t := range types {
+		req.ResourceTypes = append(req.ResourceTypes, int8(t))
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if lacksAPI(err) || err == nil && resp.Version == 0 {
+		return nil, kerr.UnsupportedVersion
+	}
+	if err != nil {
+		return nil, err
+	}
+	return resp.ConfigResources, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -121,18 +121,11 @@ func findCoordinator(ctx context.Context, client *kgo.Client, group string) {
 
 // ConfiguredGroups lists the groups that have settings, whether they exist or not.
 func ConfiguredGroups(ctx context.Context, client kmsg.Requestor) (names []string, err error) {
-	const groups = int8(kmsg.ConfigResourceTypeGroupConfig)
-	resp, err := (&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{groups}}).RequestWith(ctx, client)
-	if lacksAPI(err) || err == nil && resp.Version == 0 {
-		err = kerr.UnsupportedVersion
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range resp.ConfigResources {
+	listed, err := ListConfigResources(ctx, client, kmsg.ConfigResourceTypeGroupConfig)
+	for _, r := range listed {
 		names = append(names, r.Name)
 	}
-	return names, kerr.ErrorForCode(resp.ErrorCode)
+	return names, err
 }
 
 // GroupConfig is a group's configuration.

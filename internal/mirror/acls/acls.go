@@ -67,27 +67,20 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 	return findings, nil
 }
 
-// Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,
-// that the source has some that this cluster lacks. The mirror need not exist.
-func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string, m cluster.Mirror) ([]report.Finding, error) {
-	listed, err := list(ctx, client, m)
-	origin := cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
-	others := v.OtherACLs(origin)
+// Check changes nothing. It returns the findings that Sync would have, and the ACLs that the mirror would then
+// have. The mirror need not exist.
+func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string, m cluster.Mirror) ([]report.Finding, map[auth.ACL]bool, error) {
 	if !m.ACLs {
-		listed = slices.DeleteFunc(listed, func(a auth.ACL) bool {
-			_, here := slices.BinarySearchFunc(others, a, auth.ACL.Compare)
-			return here
-		})
+		return nil, nil, nil
 	}
-	switch {
-	case !m.ACLs && len(listed) == 0:
-		return nil, err
-	case !m.ACLs:
-		return []report.Finding{warning("acls-not-copied", "", "this cluster lacks %d of the source's ACLs: add --acls, or create them here", len(listed))}, nil
-	case err != nil:
-		return explain(err)
+	listed, err := list(ctx, client, m)
+	if err != nil {
+		found, err := explain(err)
+		return found, nil, err
 	}
-	return newPlan(scopeOf(v, name, m, nil), listed, v.MirroredACLs(origin), others).report(v), nil
+	origin := cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
+	p := newPlan(scopeOf(v, name, m, nil), listed, v.MirroredACLs(origin), v.OtherACLs(origin))
+	return p.report(v), p.want, nil
 }
 
 // list returns all of the source's ACLs in order, or none.

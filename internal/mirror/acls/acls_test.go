@@ -77,7 +77,7 @@ func TestSync(t *testing.T) {
 	}
 	check := func(want string) {
 		t.Helper()
-		if found, err := acls.Check(ctx, client, store.View(), "m", m); err != nil || codes(found) != want {
+		if found, _, err := acls.Check(ctx, client, store.View(), "m", m); err != nil || codes(found) != want {
 			t.Fatalf("findings %v, %v", found, err)
 		}
 	}
@@ -85,14 +85,7 @@ func TestSync(t *testing.T) {
 		return store.View().Policy().ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: auth.AnyType, Pattern: auth.AnyPattern})
 	}
 	const lacks = "acls-not-enforced, user-missing alice"
-	check("acls-not-copied")
-	twin, other := newStore(t, source.Etcd, "twin"), own
-	other.Name = "b"
-	errs, rev := twin.CreateACLs(ctx, []auth.ACL{own, other})
-	must(t, append(errs, twin.AwaitRevision(ctx, rev))...)
-	if found, err := acls.Check(ctx, client, twin.View(), "m", m); err != nil || len(found) > 0 {
-		t.Fatalf("a cluster with the same ACLs: findings %v, %v", found, err)
-	}
+	check("")
 	sync(client, "m", "")
 	m.ACLs = true
 	check(lacks)

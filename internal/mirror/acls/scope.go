@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // scope has the local topics by their relation to a mirror, each list in order.
@@ -38,7 +39,7 @@ func scopeOf(v *cluster.View, name string, m cluster.Mirror, arriving []string) 
 		ours, sealed := t.Mirror.Name == name && t.Mirror.State != "", t.Mirror.State == cluster.TopicSealed
 		s.reversed = s.reversed || ours && t.Mirror.Generation > 0
 		switch {
-		case strings.HasPrefix(topic, "__"), ours && s.arrives(topic):
+		case config.IsInternalTopic(topic), ours && s.arrives(topic):
 		case !ours, sealed:
 			if s.foreign = append(s.foreign, topic); sealed || !t.Mirror.Active() || !v.Mirrors[t.Mirror.Name].ACLs {
 				s.unmanaged = append(s.unmanaged, topic)
@@ -78,7 +79,7 @@ func (s scope) concerns(a auth.ACL) bool {
 		return true
 	case !prefixed:
 		return s.mirror.Matches(name) && !touches(a, s.foreign)
-	case strings.HasPrefix(name, "__"), selectAll(s.mirror.Exclude, name):
+	case selectAll(s.mirror.Exclude, name):
 		return false
 	}
 	return len(s.mirror.Topics) == 0 || selectSome(s.mirror.Topics, name)

@@ -15,14 +15,14 @@ func allowOn(principal, name string, pattern auth.Pattern) auth.ACL {
 }
 
 func TestScopeOf(t *testing.T) {
-	topics := map[string]cluster.Topic{}
+	topics := map[string]cluster.Topic{"__consumer_offsets": {}}
 	for prefix, from := range map[string]cluster.TopicMirror{"m": {Name: "m", State: cluster.TopicMirrored}, "p": {Name: "m", State: cluster.TopicPromoted}, "o": {Name: "other", State: cluster.TopicMirrored}, "s": {Name: "m"}, "__": {}} {
 		for i := range 4 {
 			topics[fmt.Sprint(prefix, i)] = cluster.Topic{Mirror: from}
 		}
 	}
 	s := scopeOf(&cluster.View{Topics: cluster.TopicMapOf(topics)}, "m", cluster.Mirror{}, nil)
-	if got := fmt.Sprint(s.following, s.promoted, s.foreign, s.ended); got != "[m0 m1 m2 m3] [p0 p1 p2 p3] [o0 o1 o2 o3 s0 s1 s2 s3] false" {
+	if got := fmt.Sprint(s.following, s.promoted, s.foreign, s.ended); got != "[m0 m1 m2 m3] [p0 p1 p2 p3] [__0 __1 __2 __3 o0 o1 o2 o3 s0 s1 s2 s3] false" {
 		t.Error(got)
 	}
 }
@@ -47,7 +47,7 @@ func TestWhichACLsConcernAMirror(t *testing.T) {
 	f("", "ex", auth.Prefixed, false)
 	f("", "e", auth.Prefixed, true)
 	f("", "one", auth.Prefixed, true)
-	f("", "__x", auth.Prefixed, false)
+	f("", "__x", auth.Prefixed, true)
 }
 
 func TestACLsOfOtherSubjectsDecideNothing(t *testing.T) {

@@ -138,6 +138,7 @@ func (r *Reading) metadata() (holding, others report.Loss) {
 			e.Kind = report.LostOffsets
 		case acls.IsLoss(f):
 			e.Kind = report.LostACLs
+		case f.Code == report.TopicWithheld:
 		case f.Severity != report.Error || f.Subject == "":
 			continue
 		}

@@ -201,7 +201,8 @@ func (r *round) classify(metadata *kmsg.MetadataResponse) error {
 		here, exists := r.view.Topics.Lookup(name)
 		copied := r.mirrors(name) && here.Mirror.TopicID == id.String() && here.Mirror.ClusterID == clusterID
 		r.reversed = r.reversed || r.mirrors(name) && here.Mirror.Generation > 0
-		expected := !exists && !t.IsInternal && m.Matches(name) && m.Promote == nil && !m.Promoted
+		selected := !t.IsInternal && m.Matches(name) && r.view.CanMirror(name) == nil
+		expected := !exists && selected && m.Promote == nil && !m.Promoted
 		for _, one := range t.Partitions {
 			if p := (partition{name, one.Partition}); expected || copied && r.local[p].State != report.Halted && r.local[p].State != report.Promoted {
 				r.topicIDs[name], r.running[p], r.leaders[p] = id, ends{unknown, unknown, unknown}, one.Leader

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/mirror/report"
@@ -78,16 +77,9 @@ func addClients(response kmsg.Response) {
 		allow := []kmsg.DescribeACLsResponseResourceACL{{Principal: "User:u", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}}
 		resp.Resources = []kmsg.DescribeACLsResponseResource{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "a", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, ACLs: allow}}
 	case *kmsg.DescribeClientQuotasResponse:
-		resp.Entries = make([]kmsg.DescribeClientQuotasResponseEntry, 1)
+		resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{{Values: []kmsg.DescribeClientQuotasResponseEntryValue{{Key: "producer_byte_rate", Value: 1}}}}
 	case *kmsg.DescribeDelegationTokenResponse:
 		resp.TokenDetails = make([]kmsg.DescribeDelegationTokenResponseTokenDetail, 1)
-	}
-}
-
-func TestEntityOf(t *testing.T) {
-	got := entityOf(kadm.ClientQuotaEntity{{Type: "client-id"}, {Type: "user", Name: new("alice")}})
-	if want := (auth.Entity{User: auth.Named("alice"), ClientID: auth.Default()}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -104,8 +96,11 @@ func TestCheck(t *testing.T) {
 		for _, found := range p.Findings {
 			got = append(got, strings.TrimSpace(found.Code+" "+found.Subject))
 		}
+		for _, e := range p.LeftOut {
+			got = append(got, strings.TrimSpace(string(e.Kind)+" "+e.Name))
+		}
 		if err != nil || strings.Join(got, ", ") != want {
-			t.Fatalf("got %+v, %v; want %s", p.Findings, err, want)
+			t.Fatalf("got %+v, %v; want %s", got, err, want)
 		}
 		return p
 	}
@@ -113,23 +108,27 @@ func TestCheck(t *testing.T) {
 	if p := f(scriptedSource{}, always); !p.Feasible || p.ClusterID != "source" || p.Partitions != 4 || *p.SourceBytes != 42 || *p.Topics[1].Bytes != 21 {
 		t.Errorf("got %+v", p)
 	}
-	f(scriptedSource{inUse: true}, "acls-not-enforced, delegation-tokens, old-message-format b, producer-state, quotas, streams-group u, transactional-ids, user-missing u, user-missing v")
-	for key, subject := range map[kmsg.Key]string{
-		kmsg.DescribeLogDirs: "sizes", kmsg.ListOffsets: "first batches", kmsg.Fetch: "first batches", kmsg.ListGroups: "groups", kmsg.DescribeACLs: "ACLs",
-		kmsg.ListTransactions: "transactional ids", kmsg.DescribeUserSCRAMCredentials: "users", kmsg.DescribeClientQuotas: "quotas", kmsg.DescribeDelegationToken: "delegation tokens",
+	f(scriptedSource{inUse: true}, "acls-not-enforced, delegation-tokens, old-message-format b, producer-state, transactional-ids, user-missing u, "+
+		"group u, user u, user v, quota, group u, transactional_id")
+	for key, want := range map[kmsg.Key]string{
+		kmsg.DescribeLogDirs: "unchecked sizes", kmsg.ListOffsets: "unchecked first batches", kmsg.Fetch: "unchecked first batches",
+		kmsg.ListTransactions: "unchecked transactional ids", kmsg.DescribeDelegationToken: "unchecked delegation tokens",
+		kmsg.ListGroups: "unread_part groups", kmsg.DescribeACLs: "unchecked ACLs, unread_part ACLs",
+		kmsg.DescribeUserSCRAMCredentials: "unread_part users", kmsg.DescribeClientQuotas: "unread_part quotas",
+		kmsg.ListConfigResources: "unread_part further settings, unread_part topics",
 	} {
-		f(scriptedSource{fails: key, code: kerr.UnknownServerError.Code}, always+", unchecked "+subject)
+		f(scriptedSource{fails: key, code: kerr.UnknownServerError.Code}, always+", "+want)
 	}
 	f(scriptedSource{fails: kmsg.Fetch}, always+", unchecked first batches")
 	f(scriptedSource{fails: kmsg.Fetch, code: kerr.TopicAuthorizationFailed.Code}, always+", read-denied a, read-denied b")
-	f(scriptedSource{fails: kmsg.DescribeConfigs, code: kerr.UnknownTopicOrPartition.Code}, always+", unchecked a")
+	f(scriptedSource{fails: kmsg.DescribeConfigs, code: kerr.UnknownTopicOrPartition.Code}, always+", unchecked a, unread_part broker settings")
 	f(scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenAuthDisabled.Code}, always)
 	anonymous := scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenRequestNotAllowed.Code}
 	f(anonymous, always+", unchecked delegation tokens")
 	anonymous.id = "9ecc4e5a-d06e-422f-96c4-b60060af9eb2" // as raftsman's are
 	f(anonymous, always)
 	m = cluster.Mirror{Topics: []string{"typo"}, Config: map[string]string{tiered: "true"}}
-	f(scriptedSource{fails: kmsg.DescribeACLs, code: kerr.SecurityDisabled.Code}, "no-match typo, not-tiered, "+always)
+	f(scriptedSource{fails: kmsg.DescribeACLs, code: kerr.SecurityDisabled.Code}, "no-match typo, not-tiered, "+always+", topic a, topic b, access_rule rights without an ACL")
 	m.Credentials = "missing"
 	f(scriptedSource{}, "source-unreadable")
 	ofNodes = []report.Finding{{Severity: report.Error, Code: "node"}, {Code: "node"}}

@@ -16,8 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/census"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -30,6 +33,8 @@ type Target struct {
 	View          *cluster.View
 	DefaultFactor int16 // 0 depends on the number of nodes
 	LargestBatch  int32
+	Brokers       config.Brokers
+	Openness      census.Openness
 	Sources       source.Connector
 	// CheckNodes reports, as errors, the nodes that cannot use a source.
 	CheckNodes func(context.Context, cluster.Mirror) []report.Finding
@@ -45,6 +50,11 @@ type inspection struct {
 	topics []*topic
 
 	sourceID string // the source's cluster id
+
+	// Each of these is set by one of the concurrent checks.
+	census           census.Census
+	arriving         map[auth.ACL]bool
+	transactionalIDs []string
 
 	mu       sync.Mutex
 	findings []report.Finding
@@ -71,9 +81,6 @@ func (t Target) Check(ctx context.Context, name string, m cluster.Mirror) (repor
 	}
 	slices.SortFunc(in.findings, func(a, b report.Finding) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
-	})
-	in.findings = slices.CompactFunc(in.findings, func(a, b report.Finding) bool { // the checks of users and of ACLs both find these
-		return a.Code == "user-missing" && a.Code == b.Code && a.Subject == b.Subject
 	})
 	p.Topics, p.Findings = append([]report.PlannedTopic{}, p.Topics...), in.findings
 	return p, nil
@@ -102,15 +109,15 @@ func (in *inspection) run(ctx context.Context) (p report.Preflight, err error) {
 	}
 	var checks sync.WaitGroup
 	for subject, check := range map[string]func(context.Context) error{
-		"sizes": in.measure, "first batches": in.checkRecords, "groups": in.checkGroups, "transactional ids": in.checkTransactions,
-		"schemas": in.checkSchemas,
-		"users":   in.checkUsers, "ACLs": in.checkACLs, "quotas": in.checkQuotas, "delegation tokens": in.checkTokens,
-		"exclusions": in.checkExclusions,
+		"sizes": in.measure, "first batches": in.checkRecords, "transactional ids": in.checkTransactions,
+		"ACLs": in.checkACLs, "delegation tokens": in.checkTokens, "exclusions": in.checkExclusions,
 	} {
 		checks.Go(func() { in.unchecked(subject, check(ctx)) })
 	}
+	in.census = census.Take(ctx, in.client, census.Census{})
 	checks.Wait()
 	p = in.plan()
+	p.LeftOut = in.account(described)
 	p.ClusterID = described.ID
 	return p, nil
 }

@@ -84,7 +84,7 @@ func TestFirstBatch(t *testing.T) {
 	f((&kmsg.MessageV1{MessageSize: 22, Magic: 1}).AppendTo(nil), 6, true, "error old-message-format")
 }
 
-func TestSettingsAndGroupTypes(t *testing.T) {
+func TestSettings(t *testing.T) {
 	in := withRooms()
 	in.selectTopics([]source.Topic{
 		{Name: "fits", Config: map[string]string{"max.message.bytes": "1000"}},
@@ -92,8 +92,5 @@ func TestSettingsAndGroupTypes(t *testing.T) {
 		{Name: "denied", Err: kerr.TopicAuthorizationFailed},
 		{Name: "cold", Skipped: map[string]string{tiered: "true"}},
 	})
-	for _, kind := range []string{"classic", "consumer", "share", "Streams"} {
-		in.judgeGroup(kmsg.ListGroupsResponseGroup{GroupType: kind})
-	}
-	in.want(t, "warning batch-limit, error topic-unreadable, warning source-tiered, warning setting-skipped, note share-group, warning streams-group")
+	in.want(t, "warning batch-limit, error topic-unreadable, warning source-tiered")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -118,4 +119,13 @@ func (in *inspection) checkTombstones(bytes *int64, nodes int) {
 			in.addf(report.Warning, "short-delete-retention", t.name, "delete.retention.ms is %d, and %s; a compacted partition that lags for longer can halt, so raise it at the source to %.0f or more", ms, estimate, safe*1000)
 		}
 	}
+}
+
+// some lists the first few names. It sorts them.
+func some(names []string) string {
+	const shown = 5
+	if slices.Sort(names); len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -40,35 +38,13 @@ func (in *inspection) selectTopics(matching []source.Topic) {
 			in.addf(report.Warning, "no-match", pattern, "no topic at the source matches this; patterns are not regular expressions, and the mirror's user needs describe on the topics")
 		}
 	}
-	skipped := make(map[string][]string) // topics by setting
 	for _, t := range matching {
 		if !in.nameIsFree(t) {
 			continue
 		}
 		in.topics = append(in.topics, &topic{name: t.Name, partitions: int(t.Partitions), config: t.Config})
 		in.checkSettings(t)
-		for setting := range t.Skipped {
-			copied := setting == config.DeletionProtection && in.View.Level.Level >= featurelevel.Protection // when it is set
-			if _, overridden := in.mirror.Config[setting]; !overridden && !copied {
-				skipped[setting] = append(skipped[setting], t.Name)
-			}
-		}
 	}
-	for setting, topics := range skipped {
-		in.addf(report.Warning, "setting-skipped", setting, "this setting is not copied (%s); if raftsman has it, set it with --config", some(topics))
-	}
-}
-
-// checkSchemas warns if the mirror leaves out the source's schema registry.
-func (in *inspection) checkSchemas(ctx context.Context) error {
-	if in.mirror.Matches(config.SchemasTopic) {
-		return nil
-	}
-	found, err := source.List(ctx, in.client, cluster.Mirror{Topics: []string{config.SchemasTopic}})
-	if len(found.Topics) > 0 {
-		in.addf(report.Warning, "schemas-left-out", config.SchemasTopic, "the mirror leaves out the schema registry, without which Avro and Protobuf records cannot be read: select this topic too")
-	}
-	return err
 }
 
 // checkExclusions finds the patterns that exclude nothing, which may be mistyped.

@@ -42,6 +42,9 @@ const (
 	LostUnknown       LossKind = "unknown" // something could not be compared with the source
 )
 
+// LostAccess is the kind of the entries of a SettingsLoss that would lock clients out.
+const LostAccess LossKind = "access"
+
 // LossKinds lists the values of LossKind.
 func LossKinds() []LossKind {
 	return []LossKind{LostRecords, LostTransactions, LostTopics, LostOffsets, LostGroupSettings, LostACLs, LostUnknown}

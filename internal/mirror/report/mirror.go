@@ -29,6 +29,8 @@ type Mirror struct {
 	// SettingsLoss is what the settings here would delete, skip or stop protecting after a promotion, although it
 	// was copied. Its kinds are those of package losses. It is nil unless the controller has responded.
 	SettingsLoss Loss `json:"settings_loss"`
+	// LeftOut is nil unless the controller has compared the whole source, and the mirror still copies.
+	LeftOut LeftOut `json:"left_out"`
 }
 
 // Switch has the fields of cluster.Switch that show its progress.
@@ -41,6 +43,9 @@ type Switch struct {
 
 // TopicSealed is the code of a Finding about a sealed topic that has nothing to follow.
 const TopicSealed = "topic-sealed"
+
+// TopicWithheld is the code of a Finding about a selected topic that the mirror cannot begin to copy.
+const TopicWithheld = "topic-withheld"
 
 // Summary adds up partitions.
 type Summary struct {

@@ -17,6 +17,7 @@ type Preflight struct {
 	FreeReplicas      *int64 `json:"free_replicas"` // partition replicas that those nodes can add
 
 	Findings []Finding `json:"findings"`
+	LeftOut  LeftOut   `json:"left_out"`
 }
 
 // PlannedTopic is a topic that a mirror would create.

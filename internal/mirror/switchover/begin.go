@@ -124,7 +124,9 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 	if err != nil {
 		return err
 	}
-	if topic := firstMissing(target.Topics, source.Readable); topic != "" {
+	if topic := firstMissing(target.Topics, source.Readable); strings.HasPrefix(topic, "__") {
+		return fmt.Errorf("the other cluster could not copy topic %s: upgrade it, and check that the reverse mirror's user may describe the topic here", topic)
+	} else if topic != "" {
 		return fmt.Errorf("the reverse mirror's user may not describe topic %s on this cluster", topic)
 	}
 	if err := d.accept(source.SettingsLoss); err != nil || target.Mirror.Promoted {
@@ -145,6 +147,9 @@ func (d *Driver) ready(ctx context.Context, source Site) error {
 	}
 	if m.SettingsLoss == nil {
 		d.Passed(SettingsUnknown)
+	}
+	for _, line := range m.LeftOut.Lines() {
+		d.Passed(line)
 	}
 	for _, f := range m.Findings {
 		if f.Code == report.GroupWithoutOffsets {

@@ -33,6 +33,8 @@ type Value struct {
 	Text string
 	// Default says that nobody has chosen this value of a setting.
 	Default bool
+	// From is the broker setting from which a setting has its value, if that has another name or owner.
+	From string
 }
 
 // An Inventory has all facts of a cluster, except those of its internal topics.
@@ -80,8 +82,11 @@ func (d Difference) BetweenDefaults() bool {
 }
 
 // NamedIn reports whether a line of a text has the subject as a whole word. For a setting, that line must also
-// have the setting's name.
+// have the setting's name, unless the text names the broker setting that the source's value comes from.
 func (d Difference) NamedIn(text string) bool {
+	if d.Source != nil && d.Source.From != "" && hasWord(text, d.Source.From) {
+		return true
+	}
 	for line := range strings.Lines(text) {
 		if hasWord(line, d.Subject) && (!strings.HasSuffix(d.Kind, "-config") || hasWord(line, d.Detail)) {
 			return true

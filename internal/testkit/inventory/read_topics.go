@@ -78,6 +78,7 @@ func (s *survey) readListedConfigs(ctx context.Context) error {
 
 func (s *survey) readConfig(ctx context.Context, kind string, of kmsg.ConfigResourceType, name string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeSynonyms = true
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: of, ResourceName: name}}
 	resp, err := req.RequestWith(ctx, s.client)
 	if err != nil {
@@ -92,6 +93,10 @@ func (s *survey) readConfig(ctx context.Context, kind string, of kmsg.ConfigReso
 		}
 		for _, e := range r.Configs {
 			value := Value{Text: *cmp.Or(e.Value, new("(null)")), Default: e.Source == kmsg.ConfigSourceDefaultConfig}
+			own := e.Source == kmsg.ConfigSourceDynamicTopicConfig || e.Source == kmsg.ConfigSourceGroupConfig
+			if !own && !value.Default && len(e.ConfigSynonyms) > 0 {
+				value.From = e.ConfigSynonyms[0].Name
+			}
 			s.facts[Fact{Kind: kind, Subject: name, Detail: e.Name}] = value
 		}
 	}

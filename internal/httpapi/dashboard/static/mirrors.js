@@ -16,7 +16,7 @@ import { topicLink } from "./topics.js";
  * @typedef {Summary & {from: string[], patterns: string[] | null, exclude?: string[], source_error?: string, waiting?: string[],
  *   offsets_per_second: number | null, seconds_left: number | null, topics: (Summary & {partitions?: Partition[]})[] | null,
  *   groups: Group[] | null, findings: Finding[] | null, loss?: Lost[], settings_loss?: Lost[] | null,
- *   switch?: {state: string, peer: string}}} Mirror
+ *   left_out?: {kind: string, name?: string, count: number, message: string}[] | null, switch?: {state: string, peer: string}}} Mirror
  */
 /**
  * @template Row
@@ -84,7 +84,15 @@ function lossBadge(e) {
  * What is not copied, and what the settings here would delete.
  * @param {Mirror} m
  */
-const allLoss = (m) => [...(m.loss || []), ...(m.settings_loss || []).filter((e) => e.lasting)];
+const allLoss = (m) => [...(m.loss || []), ...(m.settings_loss || []).filter((e) => e.lasting), ...leftOut(m)];
+
+/**
+ * What the source has, and the mirror does not copy.
+ * @param {Mirror} m
+ * @returns {Lost[]}
+ */
+const leftOut = (m) => (m.left_out || []).map((e) => (
+  { kind: "left_out", lasting: true, message: `${e.kind.replace("_", " ")} ${e.name ?? `(${count(e.count)} more)`}: ${e.message}` }));
 
 /**
  * The worst entry of each kind.
@@ -95,7 +103,8 @@ const lossKinds = (m) => [...new Set(allLoss(m).map((e) => e.kind))].flatMap((ki
 /** @param {Mirror} m */
 function lossSummary(m) {
   if (copiesNothing(m) || !m.loss) return "–";
-  return allLoss(m).length ? h("span", { class: "chips" }, lossKinds(m).map(lossBadge)) : "nothing";
+  if (allLoss(m).length) return h("span", { class: "chips" }, lossKinds(m).map(lossBadge));
+  return m.left_out ? "nothing" : "unknown";
 }
 
 /** @param {Lost[]} loss */
@@ -155,7 +164,7 @@ export function mirrors(main) {
     { title: "Source", wide: true, value: (m) => m.from.join(", ") },
     ...summaryColumns,
     { title: "Time left", class: "offsets", num: true, wide: true, value: (m) => m.seconds_left, show: timeLeft, sign: timeLeft },
-    { title: "Failover loses", wide: true, value: (m) => m.loss?.length, show: lossSummary, sign: (m) => m.state + JSON.stringify(lossKinds(m)) },
+    { title: "Failover loses", wide: true, value: (m) => m.loss?.length, show: lossSummary, sign: (m) => m.state + JSON.stringify([lossKinds(m), !m.left_out]) },
     { title: "Errors", num: true, value: errors, show: (m) => (errors(m) ? badge("bad", count(errors(m))) : "0") },
   ]));
   main.append(heading("Mirrors", freshness), h("section", { class: "card" }, table.element),

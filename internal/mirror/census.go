@@ -1,0 +1,99 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/census"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/mirror/leftout"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+const (
+	censusTimeout  = 5 * time.Second
+	censusInterval = 5 * time.Second
+	// censusPauses is how many times longer the pause after a slow census is than that census.
+	censusPauses = 20
+)
+
+// takeCensus reads what the source has besides the selected topics, if that is due.
+func (r *round) takeCensus(ctx context.Context) {
+	began := time.Now()
+	if began.Before(r.censusDue) {
+		return
+	}
+	var last census.Census
+	if r.census != nil {
+		last = *r.census
+	}
+	reading, cancel := dial.WithTimeout(ctx, censusTimeout)
+	defer cancel()
+	next := census.Take(reading, r.client, last)
+	if ctx.Err() != nil {
+		return
+	}
+	r.censusDue = time.Now().Add(max(censusInterval, censusPauses*time.Since(began)))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.census = &next
+}
+
+// comparison needs a census. It outlives the source, like the selected topics' settings.
+func (r *round) comparison() leftout.Comparison {
+	return leftout.Comparison{
+		Census: *r.census, Selected: r.synced,
+		Mirror: r.mirror, View: r.view, Brokers: r.opts.Replicas.Configs(r.view), Openness: r.opts.Openness,
+	}
+}
+
+// lockouts returns the topics and groups that clients may use at the source without an ACL, and that nobody could
+// use here after a promotion, because no ACL is about them.
+func (t *term) lockouts(v *cluster.View, mirror string) (all []settingLoss) {
+	there := t.lastCensus(mirror)
+	lacking := there.Openness().Beyond(t.opts.Openness)
+	if lacking == (census.Openness{}) || t.opts.Openness.Unnamed || v.Policy() == nil {
+		return nil
+	}
+	add := func(e report.Lost, resource auth.Resource) {
+		if v.Policy().Names(resource) {
+			return
+		}
+		e.Kind = report.LostAccess
+		e.Count = 1
+		e.Lasting = true
+		e.Message = fmt.Sprintf("no ACL here lets clients use %s %s, and %s", resource.Type, resource.Name, lacking.Explain()[0])
+		all = append(all, settingLoss{Lost: e})
+	}
+	topics := activeTopics(v, mirror)
+	for _, topic := range topics {
+		add(report.Lost{Topics: []string{topic}}, auth.Topic(topic))
+	}
+	if !lacking.Everything && !lacking.Unnamed { // the groups of super users are mostly those of tools
+		return all
+	}
+	for _, g := range there.Groups {
+		mirrored := slices.DeleteFunc(slices.Clone(g.Topics), func(topic string) bool {
+			_, found := slices.BinarySearch(topics, topic)
+			return !found
+		})
+		if len(mirrored) > 0 {
+			add(report.Lost{Topics: mirrored, Group: g.Name}, auth.Group(g.Name))
+		}
+	}
+	return all
+}
+
+// lastCensus returns a zero census if there is none.
+func (t *term) lastCensus(mirror string) census.Census {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.followers[mirror]; f != nil && f.census != nil {
+		return *f.census
+	}
+	return census.Census{}
+}
