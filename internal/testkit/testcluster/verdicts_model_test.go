@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,6 +92,10 @@ func (g *modelGroup) wrongVerdict(s *progress.Summary, settled bool) string {
 		return "keeps up"
 	case settled && s.Verdict != progress.Stalled && (g.habit == hangs || g.habit == leaves):
 		return "has stopped"
+	case settled && s.Verdict != progress.Stalled && g.habit == missesAdded:
+		return "does not read the added partitions"
+	case settled && g.habit == missesAdded && strings.Contains(s.Reason, "assigned to no member") != g.subscribes:
+		return "has the wrong reason"
 	case settled && s.Warning == "" && g.habit == commitsTooHigh:
 		return "has an impossible offset"
 	}
