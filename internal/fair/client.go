@@ -120,6 +120,12 @@ func (c *Client) crowd(p *Pool) int64 {
 	return max(both[0].of[p.index].Load(), both[1].of[p.index].Load())
 }
 
+// resembles reports whether two clients have their user, client id or address in common.
+func (c *Client) resembles(other *Client) bool {
+	ours, theirs := c.tallies(), other.tallies()
+	return ours[0] == theirs[0] || ours[1] == theirs[1]
+}
+
 // excess returns by how much c's owner would be larger than other's, if other held n more.
 func (c *Client) excess(p *Pool, other *Client, n int64) (excess int64) {
 	theirs := other.tallies()

@@ -17,6 +17,7 @@
 //
 //   - An application without a login may run on many addresses, or make up a client id for each
 //     connection. So its size is the sum of what its client id and its address hold.
+//   - Among owners with one client id or address, the bytes that would give way do not count for their owner's size.
 //   - A holder that waits for more could wait for ever. So the first in line goes beyond the size when
 //     only waiters hold anything.
 //

@@ -71,6 +71,9 @@ func (p *Pool) candidatesLocked(needy *Hold, n int64, now time.Time) (all []cand
 		c := candidate{hold: h, Standing: h.holder.Standing(now)}
 		c.Stalled = c.Stalled && !h.waiting
 		excess := h.client.excess(p, needy.client, n)
+		if h.client.resembles(needy.client) && p.Unit == Bytes {
+			excess -= h.total // or the instances of one application would cut off each other's larger requests
+		}
 		stale := p.Stale > 0 && c.Idle >= p.Stale && excess >= -margin
 		if excess > margin {
 			c.excess = excess

@@ -238,3 +238,20 @@ func TestTableForgetsClients(t *testing.T) {
 		}
 	})
 }
+
+// Instances of one application with one request each take turns, whatever the sizes of their requests.
+func TestInstancesCutNoneOfEachOther(t *testing.T) {
+	for _, name := range []string{"many addresses", "many ids"} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, Resource{Unit: Bytes}, func(r *rig) {
+				for i := range 60 {
+					r.ask(neighbours[name](i), int64(100-i%2*70))
+				}
+				time.Sleep(time.Minute)
+				if stats := r.Stats(); stats.Waiting == 0 || stats.Evictions > 0 {
+					t.Errorf("%d wait, and %d gave way", stats.Waiting, stats.Evictions)
+				}
+			})
+		})
+	}
+}

@@ -42,6 +42,7 @@ var answerShapes = map[int16][]field{
 	35: mustShape("4 2@3+ [{ 2 s [{ s [{ 4 8 8 1 }] }] 8@4+ 8@4+ 1@5+ }]"),
 	36: mustShape("2 s y 8@1+"),
 	42: mustShape("4 [{ s 2 s@3+ }]"),
+	48: mustShape("4 2 s [{ [{ s s }] [{ s 8 }] }]"),
 	55: mustShape("2 s@2+ [{ s [{ 4 2 s@2+ 4 4 8 [{ 4 16@2+ 8 8@1+ 8@1+ }] [{ 4 16@2+ 8 8@1+ 8@1+ }] }] }] [{ 4 [{ s s 2 }] }]@2+"),
 	60: mustShape("4 2 s 1@1+ s 4 [{ 4 s 4 s 1@2+ }] 4"),
 	61: mustShape("4 [{ s [{ 4 2 s [{ 8 4 4 8 4 8 }] }] }]"),

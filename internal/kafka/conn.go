@@ -68,6 +68,8 @@ type conn struct {
 	unread      atomic.Bool  // the client has taken nothing for Limits.ContendedTimeout
 	inLineSince atomic.Int64 // Server.uptime since which its fetches have found no room, or 0
 	pausedUntil atomic.Int64 // Server.uptime that the client was last told to wait for, or 0
+	throttled   atomic.Bool  // on a gateway: its last Produce was told to wait
+	sentUnacked bool         // it has sent a Produce with acks=0; belongs to the reader
 
 	login    login
 	commits  commitSeries
@@ -104,7 +106,7 @@ func (c *conn) serve(ctx context.Context) {
 		c.queue.drain()
 	} else {
 		if c.session != nil { // a backend needs no connection to finish an append
-			c.queue.awaitProduced(ctx, lingerLimit)
+			c.linger(ctx)
 		}
 		c.abort(err)
 	}

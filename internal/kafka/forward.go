@@ -67,6 +67,12 @@ func (c *conn) forwardClient() ForwardClient {
 // Responses returns the pool of response memory, in which a Forwarder counts what it has not passed on yet.
 func (s *Server) Responses() *fair.Pool { return s.responses }
 
+// Paused reports whether a connection waits because a node has told it to.
+func (s *Server) Paused() bool { return s.paused.Load() > 0 }
+
+// QuotasChanged ends those waits. A node that still throttles a client tells it again.
+func (s *Server) QuotasChanged() { s.quotaChanges.Add(1) }
+
 // ForwardSession takes the requests of one connection.
 type ForwardSession interface {
 	// Start begins a request, in the connection's reader: in the order of
@@ -92,9 +98,15 @@ func (s *Server) forward(ctx context.Context, x *exchange, req kmsg.Request) {
 // ClientID is that of the request's header.
 func (c *Call) ClientID() string { return c.x.clientID }
 
-// OnGiveWay sets what answers the request early when another owner needs its memory. yield must not block, and
-// may be called after the answer. Without it, or if the request stays unanswered, the connection is closed.
-func (c *Call) OnGiveWay(yield func()) { c.x.lease.onGiveWay(yield) }
+// Waits says that a Produce request waits, and how to answer it early when another owner needs its memory. yield must
+// not block, and may be called after the answer. If the request still waits a second later, the connection is closed.
+func (c *Call) Waits(yield func()) {
+	c.x.lease.onGiveWay(yield)
+	c.x.lease.enter(leaseWaiting)
+}
+
+// Works takes Waits back: the request will end by itself, and cannot give way.
+func (c *Call) Works() { c.x.lease.enter(leaseWorking) }
 
 // Parent is the span that the request was sent in; invalid if there is none.
 func (c *Call) Parent() trace.SpanContext { return c.x.parentSpan() }
@@ -106,6 +118,7 @@ func (c *Call) Started() time.Time { return c.x.started }
 func (c *Call) Reply(resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.ProduceResponse:
+		c.x.conn.throttled.Store(resp.ThrottleMillis > 0)
 		c.x.tell(millis(resp.ThrottleMillis))
 	case *kmsg.FetchResponse:
 		c.x.tell(millis(resp.ThrottleMillis))

@@ -7,16 +7,17 @@ import (
 )
 
 // inspectSocket reports, without reading, whether the peer has closed a socket and how many bytes are unread.
+// After an error it knows of neither, and the caller asks again.
 func inspectSocket(socket syscall.Conn) (closed bool, unread int) {
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return true, 0
+		return false, 0
 	}
-	err = raw.Control(func(fd uintptr) {
+	_ = raw.Control(func(fd uintptr) {
 		events := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
-		ready, _ := unix.Poll(events, 0) // after an error the caller asks again
-		closed = ready > 0
+		_, _ = unix.Poll(events, 0)
+		closed = events[0].Revents&unix.POLLRDHUP != 0 // a reset sets it too
 		unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ)
 	})
-	return closed || err != nil, unread
+	return closed, unread
 }

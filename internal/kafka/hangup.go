@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"slices"
 	"syscall"
 	"time"
 )
@@ -40,15 +39,26 @@ func clientGone(err error) bool {
 	return errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// awaitProduced returns when no Produce request is unanswered, or after limit. The reader
-// calls it when it has read its last request.
-func (q *queue) awaitProduced(ctx context.Context, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+// linger lets the forwarded batches of a closed connection arrive. Those with acks=0 may take as long as their
+// quota makes them. Other throttled ones are dropped, because their client has given up and sends them again.
+func (c *conn) linger(ctx context.Context) {
+	switch {
+	case c.sentUnacked:
+		c.queue.awaitProduced(ctx, 0)
+	case !c.throttled.Load():
+		ctx, cancel := context.WithTimeout(ctx, lingerLimit)
+		defer cancel()
+		c.queue.awaitProduced(ctx, 0)
+	}
+}
+
+// awaitProduced returns when the unanswered Produce requests have at most so many bytes, or ctx ends. Only the
+// reader calls it.
+func (q *queue) awaitProduced(ctx context.Context, most int) {
 	for {
 		q.mu.Lock()
-		q.lingering = slices.ContainsFunc(q.items, func(x *exchange) bool { return x.api.key == produceKey && !x.ready })
-		pending := q.lingering
+		pending := q.bytes > int64(most) && q.producingLocked() > most
+		q.lingering = pending
 		q.mu.Unlock()
 		if !pending {
 			return
@@ -59,4 +69,13 @@ func (q *queue) awaitProduced(ctx context.Context, limit time.Duration) {
 			return
 		}
 	}
+}
+
+func (q *queue) producingLocked() (bytes int) {
+	for _, x := range q.items {
+		if x.api.key == produceKey && !x.ready {
+			bytes += x.size
+		}
+	}
+	return bytes
 }

@@ -88,18 +88,23 @@ func (l *lease) onGiveWay(yield func()) {
 func (l *lease) Standing(now time.Time) fair.Standing {
 	s, state := l.conn.srv, l.state.Load()
 	age := s.since(l.since.Load(), now)
-	if state == leaseWorking || age < s.opts.Limits.holdGrace() {
+	unread := l.conn.unread.Load() // then even a committed batch is held until its client reads
+	if state == leaseWorking && !unread || age < s.opts.Limits.holdGrace() {
 		return fair.Standing{Working: true}
 	}
 	silent := state == leaseArriving && l.conn.silence(now) > s.opts.Limits.ContendedTimeout
-	return fair.Standing{Idle: age, Stalled: silent || l.conn.unread.Load()}
+	return fair.Standing{Idle: age, Stalled: silent || unread}
 }
 
 // GiveWay implements fair.Holder.
 func (l *lease) GiveWay(cause error) {
+	cannot := l.refs.Load() == 0 || l.state.Load() == leaseWorking && !l.conn.unread.Load()
+	if cannot {
+		return
+	}
 	if yield := l.yield.Swap(nil); yield != nil {
 		(*yield)()
-	} else if l.refs.Load() > 0 && l.state.Load() != leaseWorking {
+	} else {
 		l.conn.abort(cause)
 	}
 }

@@ -23,8 +23,13 @@ const connectionBytes = 32 << 10
 // minProgress is how many bytes tell a slow link from a stalled request.
 const minProgress = 1 << 10
 
-// newcomerShare is the divisor that makes the number of newcomers of that of places.
-const newcomerShare = 64
+// A port has a newcomer for every newcomerShare places. A small one has more, or a flood of them would
+// leave none the time for its first request.
+const (
+	newcomerShare = 64
+	manyNewcomers = 128
+	fewNewcomers  = 8
+)
 
 var errFull = errors.New("too many connections are open")
 

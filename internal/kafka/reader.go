@@ -7,6 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// readAhead is how many bytes of Produce requests a gateway forwards for a connection before it waits for
+// responses. A node may leave them unread for long, and they cannot give way meanwhile.
+const readAhead = 8 << 20
+
 // A requestHead is what is known of a request before it is read.
 type requestHead struct {
 	api     *api
@@ -80,6 +84,9 @@ func (c *conn) nextHead(ctx context.Context, r *frameReader) (h requestHead, err
 // takes the exchange's lease over.
 func (c *conn) receive(ctx context.Context, r *frameReader, h *requestHead) (*exchange, kmsg.Request, error) {
 	c.expectNothing()
+	if c.session != nil && h.api.key == produceKey {
+		c.queue.awaitProduced(c.open, readAhead)
+	}
 	if !c.queue.reserve(ctx, h.size, c.client()) {
 		return nil, nil, errStopped
 	}
@@ -147,13 +154,16 @@ func (c *conn) start(ctx context.Context, x *exchange, req kmsg.Request, t *turn
 		x.client.Requests.Add(1)
 		x.client.Received.Add(int64(x.size + 4))
 	}
-	if x.api.key == produceKey && c.session == nil {
+	if x.api.key == produceKey {
 		x.lease.enter(leaseWorking)
 	} else {
 		x.lease.enter(leaseWaiting)
 	}
 	if req != nil && administrative(x.api, req) {
 		x.change = req
+	}
+	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
+		c.sentUnacked = true
 	}
 	x.probed = t != nil && t.probed
 	c.queue.push(x)

@@ -237,6 +237,9 @@ type Server struct {
 	passes    atomic.Uint64 // of fetches over their partitions
 	accepted  atomic.Int64  // connections
 
+	paused       atomic.Int64 // connections that wait as they were told
+	quotaChanges atomic.Int64 // calls of QuotasChanged
+
 	ctx    context.Context // of connections; ends when Close gives up waiting
 	cancel context.CancelFunc
 
@@ -293,7 +296,7 @@ func New(opts Options) (*Server, error) {
 func (s *Server) openPools() {
 	table, limits := s.opts.Clients, &s.opts.Limits
 	places := min(int64(limits.MaxConnections), limits.Connections.Limit()/connectionBytes)
-	newcomers := max(places/newcomerShare, 8)
+	newcomers := max(places/newcomerShare, min(places, manyNewcomers), fewNewcomers)
 	if s.opts.Forward != nil {
 		s.connections = table.NewPool(fair.GatewayConnections, places)
 		s.newcomers = table.NewPool(fair.GatewayNewcomers, newcomers)

@@ -66,6 +66,9 @@ func (c *conn) awaitTurn(h *requestHead) (*turn, error) {
 func (t *turn) await(name string) error {
 	c, began := t.conn, time.Now()
 	defer t.place.Leave()
+	if c.throttled.Load() { // the responses that are due tell the next delay
+		c.queue.awaitProduced(c.open, 0)
+	}
 	if err := t.awaitPause(name); err != nil {
 		return err
 	}
@@ -87,11 +90,21 @@ func (t *turn) await(name string) error {
 	return err
 }
 
+// quotaState changes with a connection's quotas. A gateway knows no rates, and a node counts no changes.
+type quotaState struct {
+	bytes, work float64
+	changes     int64
+}
+
 // awaitPause waits for the time that the client was told, or until its quota changes.
 func (t *turn) awaitPause(name string) error {
 	c := t.conn
-	rates := func() [2]float64 { return [2]float64{c.account(name).Rate, c.account(auth.RequestPercentage).Rate} }
-	for before := rates(); rates() == before; {
+	c.srv.paused.Add(1)
+	defer c.srv.paused.Add(-1)
+	state := func() quotaState {
+		return quotaState{bytes: c.account(name).Rate, work: c.account(auth.RequestPercentage).Rate, changes: c.srv.quotaChanges.Load()}
+	}
+	for before := state(); state() == before; {
 		left := -c.srv.since(c.pausedUntil.Load(), time.Now())
 		if left <= 0 {
 			break

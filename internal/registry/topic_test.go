@@ -117,7 +117,7 @@ func TestClientsCannotChangeTheTopic(t *testing.T) {
 	expect.That(adm.DeleteTopic(ctx, topic)).Is(t, expect.Any, nil)
 
 	a.register("s", documented(1))
-	expect.That(produce(), alter("cleanup.policy", "delete"), alter("delete.retention.ms", "5"), alter("segment.ms", "60000")).
+	expect.That(produce(), alter("cleanup.policy", "delete"), alter("delete.retention.ms", "5"), alter("segment.ms", "6000000000")).
 		Is(t, kerr.InvalidTopicException, kerr.InvalidConfig, kerr.InvalidConfig, nil)
 	grown, _ := adm.CreatePartitions(ctx, 1, topic)
 	trimmed, _ := kadm.NewClient(c.Client()).DeleteRecords(ctx, kadm.Offsets{topic: {0: {Topic: topic, At: 1}}})

@@ -65,11 +65,11 @@ func TestNeighboursConsoleAndRegistry(t *testing.T) {
 			also: []tenantOperation{webOperation("large look-up", lookUp, padded, `"id"`)},
 		},
 		neighbourScenario{
-			name: "schema-checks", direct: "registry-parsing", gateway: "registry-parsing", flood: repeat(check, wideSchema()),
+			name: "schema-checks", direct: "registry-parsing", gateway: "registry-parsing", flood: repeat(check, wideSchema("Wide")),
 			also: []tenantOperation{webOperation("check", check, `{"schema":"\"bytes\""}`, "is_compatible")},
 		},
 		neighbourScenario{
-			name: "schema-listings", direct: "registry-listings", gateway: "registry-listings", flood: repeat("/registry/schemas", ""),
+			name: "schema-listings", direct: "registry-listings", gateway: "registry-listings", prepare: registerWideSchemas, flood: repeat("/registry/schemas", ""),
 			also: []tenantOperation{webOperation("list schemas", "/registry/schemas", "", tenantSubject)},
 		},
 		neighbourScenario{
@@ -238,12 +238,21 @@ func consumeSlowly(n *neighbour) {
 }
 
 // wideSchema is the body of a request with a schema that takes a while to parse.
-func wideSchema() string {
+func wideSchema(name string) string {
 	var fields []string
 	for i := range 200 {
 		fields = append(fields, fmt.Sprintf(`{"name":"f%d","type":"int"}`, i))
 	}
-	return fmt.Sprintf(`{"schema":%q}`, `{"type":"record","name":"Wide","fields":[`+strings.Join(fields, ",")+`]}`)
+	return fmt.Sprintf(`{"schema":%q}`, `{"type":"record","name":"`+name+`","fields":[`+strings.Join(fields, ",")+`]}`)
+}
+
+// registerWideSchemas makes a listing take a while.
+func registerWideSchemas(s *neighbourStage) {
+	for i := range 100 {
+		if _, err := webCall(s.t.Context(), s.web, "http://"+s.direct.http+newSubjectPath(), wideSchema(fmt.Sprint("Wide", i))); err != nil {
+			s.t.Fatal(err)
+		}
+	}
 }
 
 var subjectsMade atomic.Int64

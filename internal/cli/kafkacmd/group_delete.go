@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,14 +33,14 @@ func newGroupDelete() *cobra.Command {
 		Use:   "delete NAME",
 		Short: "Delete groups without members and all their offsets",
 		Long: `Deletes groups without members. It asks first, and a script needs --yes.
-A NAME with *, ? or [ is a pattern, unless a group has that very name; quote it. A pattern leaves out the
+A NAME with * or ? is a pattern, unless a group has that very name; quote it. A pattern leaves out the
 groups that have members, and those that appear after the question. For a pattern, -o json prints a list.`,
 		Example: `  raftsman group delete orders-billing
   raftsman group delete 'job-*' --dry-run
   raftsman group delete 'job-*' --if-exists --yes`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if d.regex || hasWildcard(args[0]) {
+			if d.regex || strings.ContainsAny(args[0], "*?") {
 				return d.matching(cmd, args[0])
 			}
 			return d.one(cmd, args[0])

@@ -36,10 +36,11 @@ func regexMatcher(pattern string) (func(string) bool, error) {
 	return re.MatchString, nil
 }
 
-// globMatcher hides slashes from path.Match, for which they end a *.
+// globMatcher hides slashes from path.Match, for which they end a *. It also takes the shell's [!...], which
+// path.Match would read as the opposite.
 func globMatcher(pattern string) (func(string) bool, error) {
 	hide := strings.NewReplacer("/", "\uffff").Replace
-	pattern = hide(pattern)
+	pattern = strings.NewReplacer(`\\`, `\\`, `\[`, `\[`, "[!", "[^").Replace(hide(pattern))
 	_, err := path.Match(pattern, "")
 	return func(name string) bool {
 		ok, _ := path.Match(pattern, hide(name))

@@ -38,6 +38,7 @@ import (
 const (
 	lookEvery    = time.Second // at all nodes
 	lookLimit    = 2 * time.Second
+	lastResort   = 5 * time.Second  // after a node was ready, for when no other is
 	forgetNode   = 15 * time.Minute // that nobody names any more
 	maxClusterJS = 64 << 20
 )
@@ -79,6 +80,7 @@ type target struct {
 	unready  bool      // it responds, but is the last choice
 	minority bool      // it is used only if no other node is ready, and then even if it is not
 	fit      bool      // neither about to go nor slow
+	wasUp    time.Time // at a probe
 	named    time.Time // last by a seed or a node
 	barred   time.Time // until then it is asked last
 }
@@ -273,7 +275,7 @@ var reads = func() map[string]bool {
 }()
 
 // choose picks a node that has not been tried: "" is none. A fault that makes all nodes unready must not
-// keep out the commands that diagnose and repair it.
+// keep out the commands that diagnose and repair it, nor a flood that delays one probe everybody else.
 func (p *Proxy) choose(tried []string, first bool) string {
 	if addr := p.chooseReady(tried, first); addr != "" || p.Ready() == nil {
 		return addr
@@ -281,7 +283,9 @@ func (p *Proxy) choose(tried []string, first bool) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, addr := range slices.Sorted(maps.Keys(p.nodes)) {
-		if p.nodes[addr].unready && !slices.Contains(tried, addr) {
+		t := p.nodes[addr]
+		mayRespond := t.unready || time.Since(t.wasUp) < lastResort
+		if mayRespond && !slices.Contains(tried, addr) {
 			return addr
 		}
 	}
@@ -422,6 +426,9 @@ func (p *Proxy) probe(ctx context.Context, addrs []string) {
 			if t := p.nodes[addr]; t != nil {
 				t.up, t.minority = err == nil && resp.Code == http.StatusOK, resp.FromMinority()
 				t.unready = err == nil && resp.Code == http.StatusServiceUnavailable
+				if t.up {
+					t.wasUp = time.Now()
+				}
 			}
 		})
 	}

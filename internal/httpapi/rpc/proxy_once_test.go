@@ -79,6 +79,25 @@ func TestProxyUsesUnreadyNodesOnlyIfNoneIsReady(t *testing.T) {
 	}
 }
 
+func TestProxyUsesItsLastNodeAfterAFailedProbe(t *testing.T) {
+	var probes atomic.Int32
+	seeds := []string{another(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" && probes.Add(1) > 1 {
+			panic(http.ErrAbortHandler)
+		}
+	})}
+	p, err := NewProxy(ProxyOptions{Seeds: func(context.Context) ([]string, error) { return seeds, nil }, Logger: slog.New(slog.DiscardHandler)})
+	expect.NoError(t, err)
+	defer p.transport.CloseIdleConnections()
+	p.look(t.Context())
+	p.look(t.Context())
+	w := httptest.NewRecorder()
+	p.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1/health.json", nil))
+	if p.Ready() == nil || w.Code != http.StatusOK {
+		t.Errorf("the gateway's readiness is %v, and the request got %d %q", p.Ready(), w.Code, w.Body)
+	}
+}
+
 // One look finds a new node and probes it, so the gateway needs the old ones no longer.
 func TestProxyFindsNewNodesBesideASilentOne(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"regexp"
 	"strconv"
 	"strings"
@@ -25,12 +26,21 @@ func ParseOverrides(value string) (map[string]int, error) {
 		if err != nil {
 			return nil, invalid("%q is not HOST:COUNT, as in 10.0.0.7:100,db.example.com:200", item)
 		}
-		if !hostPattern.MatchString(host) {
+		if !validHost(host) {
 			return nil, invalid("%s contains invalid addresses : %s", MaxPerIPOverrides, host)
 		}
 		limits[host] = int(limit)
 	}
 	return limits, nil
+}
+
+// validHost also refuses a mistyped address, which no name server could resolve.
+func validHost(host string) bool {
+	if strings.Contains(host, ":") || strings.Trim(host, "0123456789.") == "" {
+		_, err := netip.ParseAddr(host)
+		return err == nil
+	}
+	return hostPattern.MatchString(host)
 }
 
 func validOverrides(value string) error {

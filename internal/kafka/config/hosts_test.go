@@ -13,7 +13,7 @@ func TestParseOverrides(t *testing.T) {
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)
 	}
-	for _, bad := range []string{"10.0.0.7", "7", ":7", "a:", "a:-1", "a:2147483648", "10.0.0.0/8:7", "[::1]:7", "a=7"} {
+	for _, bad := range []string{"10.0.0.7", "7", ":7", "a:", "a:-1", "a:2147483648", "10.0.0.0/8:7", "[::1]:7", "a=7", "::1", "10.0.3.999:5"} {
 		if _, err := ParseOverrides(bad); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}

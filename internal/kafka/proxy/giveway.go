@@ -1,73 +1,61 @@
 package proxy
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// A Produce request keeps its memory while its batches wait for a leader, or at a node. When a smaller owner
-// needs that memory, all pending requests of the session end as if their time were over. If only one did, a
-// batch that stays could overtake one that the client has to send again.
+// A Produce request keeps its memory while its batches wait for a leader. When a smaller owner needs that memory,
+// all waiting batches of the session are refused as if their time were over. If only one were, a batch that stays
+// could overtake one that the client has to send again.
+//
+// Two kinds of batch never give way: one that was sent, because the client's retry would store it twice, and one
+// with acks=0, because nobody retries it.
 
-// flightGrace is how long batches that were sent may still take then.
-const flightGrace = 500 * time.Millisecond
+// offerLocked lets the requests give way whose batches wait in a lane.
+func (ls *lanes) offerLocked(l *lane) {
+	for _, b := range l.queue {
+		if op := b.op; b.state != sent && op.req.Acks != 0 && !op.offered {
+			op.offered = true
+			op.call.Waits(ls.giveWay)
+		}
+	}
+}
 
-var errGaveWay = errors.New("another client needed the request's memory")
+// withdraw takes back what offerLocked did. The caller holds lanes.mu.
+func (op *produceOp) withdraw() {
+	if op.offered {
+		op.offered = false
+		op.call.Works()
+	}
+}
 
 // giveWay does not block.
 func (ls *lanes) giveWay() {
-	if ls.yielding.Swap(true) {
-		return
+	if !ls.yielding.Swap(true) {
+		ls.s.background(ls.expire)
 	}
-	ls.s.background(func() {
-		flying := ls.expire()
-		ls.yielding.Store(false)
-		if len(flying) == 0 || pace.Sleep(ls.s.ctx, flightGrace) != nil {
-			return
-		}
-		for on := range ls.linksOf(flying) {
-			on.fail(errGaveWay)
-		}
-	})
 }
 
-// expire gives up the batches that wait, and returns those that were sent. They will not be sent again.
-func (ls *lanes) expire() (flying []*batch) {
+// expire gives up the batches that wait. Those that were sent will not be sent again.
+func (ls *lanes) expire() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	ls.yielding.Store(false)
 	now := time.Now()
 	for _, l := range slices.Collect(maps.Values(ls.byPart)) {
 		for _, b := range slices.Clone(l.queue) {
+			if b.op.req.Acks == 0 {
+				continue
+			}
 			b.op.until = now
-			if b.state == sent {
-				flying = append(flying, b)
-			} else {
+			b.op.withdraw()
+			if b.state != sent {
 				ls.settleLocked(b, b.giveUp(kerr.NotLeaderForPartition.Code))
 			}
 		}
 	}
-	return flying
-}
-
-// linksOf returns the links on which some of the batches are still unanswered. It expires what has arrived
-// behind those, which the end of a link would otherwise send ahead of them.
-func (ls *lanes) linksOf(batches []*batch) map[*link]bool {
-	links := make(map[*link]bool)
-	ls.mu.Lock()
-	for _, b := range batches {
-		if b.state == sent {
-			links[b.link] = true
-		}
-	}
-	ls.mu.Unlock()
-	if len(links) > 0 {
-		ls.expire()
-	}
-	return links
 }

@@ -27,18 +27,23 @@ func (g *Gateway) followHostLimits(ctx context.Context) {
 	}
 }
 
-func (g *Gateway) askHostLimits(ctx context.Context) (settings hostlimit.Settings, _ error) {
+// askHome asks a node in the gateway's own name.
+func (g *Gateway) askHome(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if _, err := g.view.awaitHome(ctx); err != nil {
-		return settings, err
+		return nil, err
 	}
 	l, err := g.view.controlLink()
 	if err != nil {
-		return settings, err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
 	defer cancel()
+	return g.ask(ctx, l, req, gatewayClient)
+}
+
+func (g *Gateway) askHostLimits(ctx context.Context) (settings hostlimit.Settings, _ error) {
 	allNodes := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ConfigNames: []string{config.MaxPerIP, config.MaxPerIPOverrides}}
-	resp, err := g.ask(ctx, l, &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{allNodes}}, gatewayClient)
+	resp, err := g.askHome(ctx, &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{allNodes}})
 	if err != nil {
 		return settings, err
 	}

@@ -137,6 +137,7 @@ func (ls *lanes) sendableLocked(l *lane) []*batch {
 		return nil
 	case err != nil:
 		l.tending = true
+		ls.offerLocked(l)
 		ls.s.go_(func() { ls.tend(l) })
 		return nil
 	}
@@ -171,6 +172,7 @@ func (s *session) hungUp(node int32, c class) bool {
 
 // sendLocked sends batches of one request to their leader, in one request.
 func (ls *lanes) sendLocked(on *link, op *produceOp, batches []*batch) {
+	op.withdraw()
 	req := *op.req
 	req.Topics = nil
 	for _, b := range batches {
@@ -250,6 +252,7 @@ func (ls *lanes) tend(l *lane) {
 			ls.mu.Unlock()
 			return // another one tends it
 		}
+		ls.offerLocked(l)
 		ls.mu.Unlock()
 		_ = pace.Sleep(ls.s.ctx, retryPause) // the loop looks at ctx
 	}

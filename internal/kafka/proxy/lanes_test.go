@@ -9,6 +9,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,8 @@ import (
 type script struct {
 	t  *testing.T
 	ln [2]net.Listener
+
+	quota atomic.Int64 // the only one
 
 	mu     sync.Mutex
 	leader int32 // 1 or 2
@@ -152,6 +155,10 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 			resp.Resources[0].ErrorCode = kerr.InvalidRequest.Code
 		}
 		return resp, true
+	case *kmsg.DescribeClientQuotasRequest:
+		rate := kmsg.DescribeClientQuotasResponseEntryValue{Key: "producer_byte_rate", Value: float64(s.quota.Load())}
+		entry := kmsg.DescribeClientQuotasResponseEntry{Values: []kmsg.DescribeClientQuotasResponseEntryValue{rate}}
+		return &kmsg.DescribeClientQuotasResponse{Entries: []kmsg.DescribeClientQuotasResponseEntry{entry}}, true
 	case *kmsg.FindCoordinatorRequest:
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -232,17 +233,26 @@ func (l *link) write(ctx context.Context, nc net.Conn) error {
 				return errLinkClosed
 			}
 		}
-		err := nc.SetWriteDeadline(time.Now().Add(writeLimit)) // fails if the reader has ended the link meanwhile
-		if err == nil {
-			pending := bufs // writing consumes it
-			_, err = tlsnet.WriteBuffers(nc, &pending)
-		}
+		err := writeAll(nc, bufs)
 		clear(bufs)
 		for _, f := range silent {
 			f.done(nil, nil, true, err)
 		}
 		if err != nil {
 			return fmt.Errorf("write to node %d: %w", l.node, err)
+		}
+	}
+}
+
+// writeAll goes on for as long as the node takes something within writeLimit.
+func writeAll(nc net.Conn, pending net.Buffers) error {
+	for {
+		if err := nc.SetWriteDeadline(time.Now().Add(writeLimit)); err != nil { // the reader has ended the link
+			return err
+		}
+		written, err := tlsnet.WriteBuffers(nc, &pending)
+		if written == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return err
 		}
 	}
 }

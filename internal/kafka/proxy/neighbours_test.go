@@ -47,43 +47,29 @@ func TestLinkNamesItsClient(t *testing.T) {
 	}
 }
 
+func (p *producer) pool(r *fair.Resource) *fair.Pool {
+	pools := p.g.opts.Clients.Pools()
+	return pools[slices.IndexFunc(pools, func(pool *fair.Pool) bool { return pool.Resource == r })]
+}
+
 // displace makes a client of the gateway give way to another owner.
 func (p *producer) displace(r *fair.Resource) {
 	p.t.Helper()
-	clients := p.g.opts.Clients
-	pools := clients.Pools()
-	pool := pools[slices.IndexFunc(pools, func(pool *fair.Pool) bool { return pool.Resource == r })]
-	hold := pool.Hold(clients.Join(fair.Identity{ClientID: "other"}, nil).Client, nil)
+	hold := p.pool(r).Hold(p.g.opts.Clients.Join(fair.Identity{ClientID: "other"}, nil).Client, nil)
 	defer hold.Release()
 	testwait.True(p.t, "the client to give way", func() bool { return hold.Displace(1) })
 }
 
-// When their memory is needed, all pending batches of a connection are refused long before their time is over.
-// Only those that certainly were not written are NOT_LEADER_OR_FOLLOWER. The connection stays.
+// When their memory is needed, the batches that wait for a leader are refused long before their time is over.
+// The connection stays.
 func TestWaitingBatchesGiveWay(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		leader   int32
 		producer int64
-		want     *kerr.Error
-	}{
-		{"no leader", -1, -1, kerr.NotLeaderForPartition},
-		{"no leader, idempotent", -1, 7, kerr.NotLeaderForPartition},
-		{"unanswered", 1, -1, kerr.RequestTimedOut},
-		{"unanswered, idempotent", 1, 7, kerr.RequestTimedOut},
-	} {
+	}{{"plain", -1}, {"idempotent", 7}} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newScript(t)
-			s.leader = c.leader
-			var stuck atomic.Bool
-			stuck.Store(true)
-			s.seen = func(_ string, req kmsg.Request) bool {
-				if req.Key() != kmsg.Produce.Int16() || !stuck.Load() {
-					return true
-				}
-				<-t.Context().Done()
-				return false
-			}
+			s.leader = -1
 			p := s.producer()
 			began := time.Now()
 			for sequence := range int32(3) {
@@ -91,14 +77,13 @@ func TestWaitingBatchesGiveWay(t *testing.T) {
 			}
 			p.displace(fair.GatewayRequests)
 			for sequence := range int32(3) {
-				if correlation, _, code := p.receive(); correlation != sequence || code != c.want.Code {
+				if correlation, _, code := p.receive(); correlation != sequence || code != kerr.NotLeaderForPartition.Code {
 					t.Errorf("request %d: response %d has %v", sequence, correlation, kerr.ErrorForCode(code))
 				}
 			}
 			if took := time.Since(began); took > 10*time.Second {
 				t.Errorf("it took %v", took)
 			}
-			stuck.Store(false)
 			s.mu.Lock()
 			s.leader = 1
 			s.mu.Unlock()
@@ -107,6 +92,47 @@ func TestWaitingBatchesGiveWay(t *testing.T) {
 				t.Errorf("the retry has offset %d, %v", offset, kerr.ErrorForCode(code))
 			}
 		})
+	}
+}
+
+// A batch that a node leaves unread would be stored twice, and one with acks=0 never.
+func TestBatchesThatCannotBeRetriedStay(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		leader int32
+		acks   int16
+	}{{"sent", 1, -1}, {"acks=0", -1, 0}} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newScript(t)
+			s.leader = c.leader
+			s.limits.ContendedTimeout = time.Millisecond
+			s.before = func() { <-t.Context().Done() }
+			p := s.producer()
+			p.write(largeProduce(c.acks))
+			pool := p.pool(fair.GatewayRequests)
+			testwait.True(t, "the request's memory", func() bool { return pool.Stats().Used > largeBatch })
+			other := pool.Hold(p.g.opts.Clients.Join(fair.Identity{ClientID: "other"}, nil).Client, nil)
+			arrived := time.Now()
+			testwait.True(t, "the end of its grace", func() bool { return time.Since(arrived) > 5*retryPause })
+			if other.Displace(1) {
+				t.Error("the request was asked to give way")
+			}
+		})
+	}
+}
+
+const largeBatch = 1 << 20
+
+func largeProduce(acks int16) *kmsg.ProduceRequest {
+	partition := kmsg.ProduceRequestTopicPartition{Records: make([]byte, largeBatch)}
+	topic := kmsg.ProduceRequestTopic{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{partition}}
+	return &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{topic}}
+}
+
+func (p *producer) write(req kmsg.Request) {
+	p.t.Helper()
+	if _, err := p.nc.Write(newFlight(req, "test").frame[0]); err != nil {
+		p.t.Fatal(err)
 	}
 }
 
@@ -142,9 +168,7 @@ func TestUnreadRecordsCountOnce(t *testing.T) {
 		Version: 11, MaxWaitMillis: 60_000, MinBytes: 1, MaxBytes: size,
 		Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}},
 	}
-	if _, err := p.nc.Write(newFlight(req, "test").frame[0]); err != nil {
-		t.Fatal(err)
-	}
+	p.write(req)
 	if _, err := p.br.Peek(4); err != nil {
 		t.Fatal(err)
 	}
@@ -185,6 +209,31 @@ func TestDelaysReachTheClient(t *testing.T) {
 	}
 }
 
+// A throttled client's next request stays with the client until the quota changes.
+func TestChangedQuotaEndsTheWait(t *testing.T) {
+	t.Parallel()
+	s := newScript(t)
+	var written atomic.Int32
+	s.write = func(int32, *kmsg.ProduceRequest) *kmsg.ProduceResponse {
+		written.Add(1)
+		topic := kmsg.ProduceResponseTopic{Topic: "t", Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}
+		return &kmsg.ProduceResponse{ThrottleMillis: 300_000, Topics: []kmsg.ProduceResponseTopic{topic}}
+	}
+	p := s.producer()
+	p.send(-1, 0)
+	p.receive()
+	for sequence := int32(1); sequence <= 3; sequence++ {
+		p.send(-1, sequence)
+	}
+	for want := int32(2); want <= 3; want++ {
+		s.quota.Add(1)
+		p.receive()
+		if got := written.Load(); got != want {
+			t.Fatalf("%d requests were forwarded, want %d", got, want)
+		}
+	}
+}
+
 // What may concern only one client does not keep the others from their leader.
 func TestOwnTroubleBarsNoLeader(t *testing.T) {
 	s := newScript(t)
@@ -193,7 +242,7 @@ func TestOwnTroubleBarsNoLeader(t *testing.T) {
 	p.receive()
 	one := &session{g: p.g, ctx: t.Context()}
 	at := part{topicKey{name: "t"}, 0}
-	for _, cause := range []error{io.EOF, os.ErrDeadlineExceeded, errGaveWay} {
+	for _, cause := range []error{io.EOF, os.ErrDeadlineExceeded} {
 		one.suspect(at, 1, cause)
 		if _, err := p.g.view.leader(at); err != nil {
 			t.Errorf("after %v: %v", cause, err)

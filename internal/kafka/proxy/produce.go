@@ -70,6 +70,8 @@ type produceOp struct {
 	order uint64    // of arrival
 	left  int
 	span  *tracing.Span // nil: it is not traced
+
+	offered bool // it may be asked to give way
 }
 
 func (s *session) produce(ctx context.Context, call *kafka.Call, req *kmsg.ProduceRequest) {
@@ -115,7 +117,6 @@ func (s *session) produce(ctx context.Context, call *kafka.Call, req *kmsg.Produ
 		l.queue = append(l.queue, b)
 		touched = append(touched, l)
 	}
-	call.OnGiveWay(ls.giveWay)
 	ls.pumpLocked(touched)
 }
 

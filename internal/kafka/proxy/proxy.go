@@ -131,6 +131,7 @@ func New(opts Options) (*Gateway, error) {
 // Run serves until ctx ends, or a listener fails, and closes the gateway.
 func (g *Gateway) Run(ctx context.Context) error {
 	g.background(g.view.seek)
+	g.background(g.followQuotas)
 	if g.opts.MaxPerHost == nil {
 		g.background(g.followHostLimits)
 	}

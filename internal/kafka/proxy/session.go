@@ -172,7 +172,7 @@ func (s *session) Close() {
 // the next link or misses the gateway's heartbeats.
 func (s *session) suspect(p part, node int32, cause error) {
 	switch {
-	case s.ctx.Err() != nil, errors.Is(cause, errGaveWay):
+	case s.ctx.Err() != nil:
 	case closedByNode(cause), errors.Is(cause, os.ErrDeadlineExceeded):
 		s.g.view.refreshSoon(p.topicKey)
 	default:
