@@ -100,12 +100,11 @@ func (sc *neighbourScenario) variants() (all []neighbourVariant) {
 	return all
 }
 
-// runNeighbours runs scenarios beside each other. Its caller is not parallel, so that no other test's load
+// runNeighbours runs one scenario at a time. Its caller is not parallel either, so that no other flood or test
 // delays the tenant.
 func runNeighbours(t *testing.T, scenarios ...neighbourScenario) {
 	for _, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {
-			t.Parallel()
 			var shared *neighbourStage
 			if !sc.fresh {
 				shared = newNeighbourStage(t, &sc)

@@ -33,6 +33,7 @@ type Request struct {
 	traffic       traffic
 	interruptible bool
 	waits         bool
+	overstays     bool // see Worker.Overstays
 	endless       bool
 	cause         error // why it has to give way
 	interrupted   bool

@@ -109,16 +109,18 @@ func (r *Request) Standing(now time.Time) fair.Standing {
 	return fair.Standing{Idle: now.Sub(r.traffic.progressed), Stalled: r.traffic.stalled(now, writeGrace)}
 }
 
-// Worker is a request as the holder of a working place, which it gives to anybody once it only waits.
+// Worker is a request as the holder of a working place.
 type Worker struct{ *Request }
+
+// Overstays notes that the request has found no waiting place. While it only waits, it then gives way to anybody.
+func (w Worker) Overstays() { w.change(func() { w.overstays = true }) }
 
 // Standing implements fair.Holder.
 func (w Worker) Standing(now time.Time) fair.Standing {
 	standing := w.Request.Standing(now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	overdue := now.Sub(w.began) > 2*Patience // it has had its chance of a waiting place
-	standing.Stalled = standing.Stalled || overdue && w.onlyWaitsLocked()
+	standing.Stalled = standing.Stalled || w.overstays && w.onlyWaitsLocked()
 	return standing
 }
 

@@ -84,6 +84,8 @@ func (s *seat) move(request *owner.Request) {
 	}
 	if s.later.Seize(1) {
 		s.first.Release()
+	} else {
+		owner.Worker{Request: request}.Overstays()
 	}
 }
 
