@@ -30,7 +30,7 @@ func (p *partition) doubt() doubt {
 		return farBehind
 	case p.mayWait >= maxWait:
 		return rareCommits
-	case p.Deleted && !p.Subscribed:
+	case p.Deleted:
 		return unreadDeleted
 	case p.Unproven:
 		return noOffset
@@ -62,7 +62,7 @@ func (t *topic) verifyKeepingUp() {
 	case impossibleOffset:
 		r.withdraw("its offset in " + where + " is impossible")
 	case unreadDeleted:
-		r.withdraw("it has no members, and the records after its offset in " + where + " are gone")
+		r.withdraw("the records after its offset in " + where + " are gone, and it has not committed since")
 	case rareCommits:
 		r.withdraw("records have waited for minutes for its next commit in " + where)
 	case noOffset:

@@ -61,7 +61,7 @@ func (tr *Tracker) Origin(topic string, o Observation) int64 {
 	case o.Unassigned, added:
 		return 0
 	case p != nil && p.Uncommitted:
-		return p.Position
+		return p.origin
 	}
 	return math.MaxInt64
 }
@@ -74,6 +74,7 @@ type partition struct {
 	arrivals arrivals
 	mayWait  time.Duration // the longest that a waiting record may have been there
 	gap      Gap
+	origin   int64 // the last Position, except for the times without a member: those may be a slow rebalance
 
 	// beyond is about the time in which the present commit was beyond the end.
 	beyond struct {
@@ -96,8 +97,12 @@ type pace struct {
 	windowLag, windowEnd int64
 }
 
-func newPartition(now time.Time, o Observation) *partition {
-	return &partition{Observation: o, pace: newPace(now, o), arrivals: newArrivals(now, o.End, o.Idle)}
+func newPartition(now time.Time, o Observation, added bool) *partition {
+	p := &partition{Observation: o, pace: newPace(now, o), arrivals: newArrivals(now, o.End, o.Idle)}
+	if !added {
+		p.origin = o.End
+	}
+	return p
 }
 
 func newPace(now time.Time, o Observation) pace {
@@ -121,6 +126,9 @@ func (p *partition) observe(now time.Time, o Observation, interval time.Duration
 	}
 	p.observeCommit(now, o)
 	p.Observation = o
+	if !o.Unassigned {
+		p.origin = o.Position
+	}
 
 	p.stuck = since(p.stuck, now, o.Waiting, advanced)
 	if advanced && p.behind {

@@ -131,7 +131,7 @@ func (t *topic) observe(now time.Time, name string, observed []Observation, comm
 			continue
 		}
 		if p == nil {
-			p = newPartition(now, o)
+			p = newPartition(now, o, o.Partition >= t.initial)
 		}
 		moved = p.observe(now, o, interval) || moved
 		waiting = waiting || o.Waiting

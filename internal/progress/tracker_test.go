@@ -180,11 +180,8 @@ func TestSituations(t *testing.T) {
 		"stalled, 5m: records have waited for 5m behind an open transaction in t/0. ": func(s int64) topics {
 			return topics{"t": with(reading(0, s+1), func(o *Observation) { o.Blocked = true })}
 		},
-		"keeping up, 0s: it reads records soon after they are written. records of t were deleted before the group had committed them": func(int64) topics {
+		"unknown, 0s: the records after its offset in t/0 are gone, and it has not committed since. records of t were deleted before the group had committed them": func(int64) topics {
 			return topics{"t": with(reading(9, 9), func(o *Observation) { o.Deleted = true })}
-		},
-		"unknown, 0s: it has no members, and the records after its offset in t/0 are gone. records of t were deleted before the group had committed them": func(int64) topics {
-			return topics{"t": with(reading(9, 9), func(o *Observation) { o.Deleted, o.Subscribed = true, false })}
 		},
 		"unknown, 5m: no member reads old any more, and records wait there. ": func(s int64) topics {
 			return topics{"new": {reading(s, s)}, "old": with(reading(0, s+1), func(o *Observation) { o.Subscribed, o.Active = false, true })}
@@ -269,4 +266,34 @@ func TestAgeAtTheFirstObservation(t *testing.T) {
 		return script(0, func(int64) map[string][]Observation { return map[string][]Observation{"t": {o}} }).LagSeconds
 	}
 	expect.That(age(time.Hour, 2*time.Hour), age(72*time.Hour, 2*time.Hour), age(72*time.Hour, 3*time.Second)).Is(t, 3600, 7200, 3)
+}
+
+// The group began at the end of partition 1, which gets no more records, and has no member for a minute.
+func TestASlowRebalanceKeepsTheOrigin(t *testing.T) {
+	const end = 5
+	for _, begins := range []int64{0, 30} {
+		var tr Tracker
+		verdicts := map[int64]Verdict{}
+		for second := int64(0); second <= 200; second += 5 {
+			unassigned := second >= begins && second < begins+60
+			origin := tr.Origin("t", Observation{Partition: 1, Uncommitted: true, Unassigned: unassigned})
+			quiet := reading(min(origin, end), end)
+			quiet.Partition = 1
+			quiet.Uncommitted = true
+			quiet.Unassigned = unassigned
+			quiet.Unproven = origin > 0
+			tr.Observe(time.Unix(second, 0), map[string][]Observation{"t": {reading(second, second), quiet}}, 24)
+			verdicts[second-begins] = Summarize(tr.Reports(false)).Verdict
+		}
+		expect.That(verdicts[55], verdicts[60], verdicts[150]).Is(t, Stalled, Unknown, Unknown)
+	}
+}
+
+func TestACommitEndsTheDoubtOfADeletion(t *testing.T) {
+	at := func(second int64) map[string][]Observation {
+		o := reading(second, second)
+		o.Deleted = second < 100
+		return map[string][]Observation{"t": {o}}
+	}
+	expect.That(script(95, at).Verdict, script(100, at).Verdict).Is(t, Unknown, KeepingUp)
 }
