@@ -66,7 +66,7 @@ func (lc lossCheck) receivesCopies(topic string) bool {
 	v := lc.b.Store.View()
 	brokers := lc.b.configs(v)
 	for _, g := range v.GroupConfigs {
-		if brokers.GroupValue(g.Config, config.DeadLetterTopic) == topic && brokers.ShareSettings(g.Config).CopyRecords {
+		if brokers.CopiesLettersTo(topic, g.Config) {
 			return true
 		}
 	}

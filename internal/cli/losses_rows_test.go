@@ -265,3 +265,56 @@ func TestOffsetsThatOneNodeKeepsForever(t *testing.T) {
 	_, errs, code := typed(t.Context(), "cluster config set offsets.retention.minutes=forever")
 	expect.That(errs, code).Is(t, "", 0)
 }
+
+func TestAMirrorsCompactionNeedsConsent(t *testing.T) {
+	east, atEast := startPair(t)
+	const compacted = " -p 1 -c cleanup.policy=compact -c min.compaction.lag.ms=30d"
+	expectLine(t, 0, "", "topic create history"+compacted+atEast)
+	expectLine(t, 0, "", "topic create vault -c deletion.protection.enable=true"+compacted+atEast)
+	expectLine(t, 0, "first\nsecond\n", "produce history --key k"+atEast)
+	expectLine(t, 0, "first\nsecond\n", "produce vault --key k"+atEast)
+	create := "mirror create east --config min.compaction.lag.ms=1d --from " + east.Brokers()[0]
+	expectLine(t, exitcode.Refused, "", create+" --accept-loss", "topic vault may lose records", keepsRecords)
+	create += " --exclude vault"
+	expectLine(t, exitcode.Refused, "", create, "topic history may lose records", "--accept-loss")
+	expectLine(t, 0, "", create+" --accept-loss")
+	awaitLine(t, "consume history", "second")
+
+	const set = "mirror set east --config max.compaction.lag.ms=2d" // no record is that old yet
+	expectLine(t, exitcode.Refused, "", set, "goes from forever to 2d", "up to 2 of the records")
+	expectLine(t, 0, "", set+" --accept-loss")
+	awaitLine(t, "mirror status east", "--unset max.compaction.lag.ms")
+	if status := expectLine(t, 0, "", "mirror status east"); strings.Contains(status, "delete the topic") {
+		t.Errorf("nothing was compacted:\n%s", status)
+	}
+}
+
+func TestProtectionAllowsSoonerCompaction(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create vault -p 1 -c cleanup.policy=compact -c deletion.protection.enable=true"+atEast)
+	expectLine(t, 0, "first\nsecond\n", "produce vault --key k"+atEast)
+	expectLine(t, 0, "", "cluster config set log.roll.ms=1d"+atEast)
+	awaitLine(t, "topic config get vault segment.ms"+atEast, "1d")
+	expectLine(t, 0, "", "topic config set vault segment.bytes=100MiB"+atEast)
+	line := "topic config set vault min.cleanable.dirty.ratio=0.4" + atEast
+	expectLine(t, exitcode.Refused, "", line, "--accept-loss")
+	expectLine(t, 0, "", line+" --accept-loss")
+	altered, err := kadm.NewClient(east.Client()).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.cleanable.dirty.ratio", Value: new("0.3")}}, "vault")
+	expect.NoError(t, err)
+	expect.NoError(t, altered[0].Err)
+
+	expectLine(t, 0, "", "mirror create east --config segment.bytes=64MiB --accept-loss --from "+east.Brokers()[0])
+	awaitLine(t, "consume vault", "second")
+	expectLine(t, 0, "", "mirror promote east --accept-loss")
+}
+
+func TestOnlyAUsedDeadLetterTopicRefusesAPromotion(t *testing.T) {
+	east, atEast := startPair(t)
+	expectLine(t, 0, "", "topic create dlq.q -p 1 -c errors.deadletterqueue.group.enable=true"+atEast)
+	expectLine(t, 0, "", "topic create dlq.unused -p 1 -c errors.deadletterqueue.group.enable=true"+atEast)
+	expectLine(t, 0, "", "group config set q errors.deadletterqueue.topic.name=dlq.q errors.deadletterqueue.copy.record.enable=true"+atEast)
+	expectLine(t, 0, "", "mirror create east --config max.message.bytes=500000 --from "+east.Brokers()[0])
+	awaitLine(t, "mirror status east", "--unset max.message.bytes")
+	expectLine(t, exitcode.Refused, "", "mirror promote east --topics dlq.q", "larger dead letters")
+	expectLine(t, 0, "", "mirror promote east --topics dlq.unused", "larger dead letters")
+}

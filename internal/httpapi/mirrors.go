@@ -14,7 +14,7 @@ import (
 
 // Mirrors manages the copies of other clusters. mirror.Service documents the methods.
 type Mirrors interface {
-	Create(ctx context.Context, name string, m cluster.Mirror) error
+	Create(ctx context.Context, name string, m cluster.Mirror, acceptLoss bool) error
 	Update(ctx context.Context, name string, change func(*cluster.Mirror), acceptLoss bool) error
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
@@ -35,6 +35,13 @@ type MirrorList struct {
 type MirrorChanged struct {
 	Name   string `json:"name"`
 	Result string `json:"result"` // created, updated, paused, resumed, promoting or deleted
+}
+
+// MirrorCreation is the body of POST /mirrors/NAME.
+type MirrorCreation struct {
+	cluster.Mirror
+	// AcceptLoss lets Config compact records that the source keeps.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // MirrorUpdate is the body of POST /mirrors/NAME/update. Absent fields keep their values.
@@ -109,11 +116,11 @@ func mirrors(mux routes, opts Options) {
 		status, err := m.Status(r.Context(), name, partitions == "true")
 		return visibleMirror(status, describer(r, opts)), err
 	})
-	route("POST /mirrors/{name}", http.StatusCreated, withBody(func(ctx context.Context, name string, def cluster.Mirror) (any, error) {
-		return MirrorChanged{name, "created"}, m.Create(ctx, name, def)
+	route("POST /mirrors/{name}", http.StatusCreated, withBody(func(ctx context.Context, name string, c MirrorCreation) (any, error) {
+		return MirrorChanged{name, "created"}, m.Create(ctx, name, c.Mirror, c.AcceptLoss)
 	}))
-	route("POST /mirrors/{name}/validate", http.StatusOK, withBody(func(ctx context.Context, name string, def cluster.Mirror) (any, error) {
-		return opts.Preflight(ctx, name, def)
+	route("POST /mirrors/{name}/validate", http.StatusOK, withBody(func(ctx context.Context, name string, c MirrorCreation) (any, error) {
+		return opts.Preflight(ctx, name, c.Mirror)
 	}))
 	route("POST /mirrors/{name}/update", http.StatusOK, withBody(func(ctx context.Context, name string, u MirrorUpdate) (any, error) {
 		return MirrorChanged{name, "updated"}, m.Update(ctx, name, u.Apply, u.AcceptLoss)

@@ -3,6 +3,7 @@ package losses
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -68,6 +69,8 @@ type Loss struct {
 	Cut Cut `json:"-"`
 	// Compacts says that compaction removes the records. Unlike retention, it also acts on a mirror's copies.
 	Compacts bool `json:"-"`
+	// Sooner is that of the config.Risk. Such a loss is never Protected, because compaction goes on in a protected topic.
+	Sooner bool `json:"-"`
 	// Protected says that the records are those of a topic that is protected before or after the change.
 	Protected bool `json:"protected,omitempty"`
 
@@ -106,9 +109,14 @@ func (l Loss) about(subject string) string {
 	if l.Setting == "" {
 		return text
 	}
-	from := cmp.Or(config.Readable(l.Setting, l.From), `""`)
-	to := cmp.Or(config.Readable(l.Setting, l.To), `""`)
-	return fmt.Sprintf("%s: %s goes from %s to %s%s", text, l.Setting, from, to, l.Count.describe())
+	return fmt.Sprintf("%s: %s goes from %s to %s%s", text, l.Setting, l.readable(l.From), l.readable(l.To), l.Count.describe())
+}
+
+func (l Loss) readable(value string) string {
+	if strings.HasSuffix(l.Setting, ".ms") && config.Number(value) == math.MaxInt64 {
+		return "forever"
+	}
+	return cmp.Or(config.Readable(l.Setting, value), `""`)
 }
 
 func (c Count) describe() (text string) {
@@ -135,6 +143,7 @@ func describe(all []Loss, maxNames int) (lines []string) {
 		alike.Count = Count{}
 		alike.Cut = Cut{}
 		alike.Compacts = false
+		alike.Sooner = false
 		sum, seen := sums[alike]
 		if !seen {
 			distinct = append(distinct, alike)

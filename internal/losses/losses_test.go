@@ -55,11 +55,12 @@ func TestBetween(t *testing.T) {
 	f("", "c:offsets.retention.minutes=60", Offsets, "from 7d to 1h")
 
 	f("", "t:max.compaction.lag.ms=1 t:segment.ms=1 t:max.message.bytes=9", "", "")
-	f("t:cleanup.policy=compact", "t:cleanup.policy=compact c:log.cleaner.max.compaction.lag.ms=1000", Records, "to 1s")
+	f("t:cleanup.policy=compact", "t:cleanup.policy=compact c:log.cleaner.max.compaction.lag.ms=1000", Records, "from forever to 1s")
 	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:min.cleanable.dirty.ratio=0.1", Records, "from 0.5 to 0.1")
 	f("t:cleanup.policy=compact", "t:cleanup.policy=compact t:internal.segment.bytes=1024", Records, "segment.bytes goes from 256MiB to 1KiB")
 	f("t:remote.storage.enable=false", "t:remote.storage.enable=false t:remote.log.delete.on.disable=true", Records, "from false to true")
 	f("t:errors.deadletterqueue.group.enable=true", "t:errors.deadletterqueue.group.enable=true c:message.max.bytes=1024", DeadLetters, "to 1KiB")
+	f("t:errors.deadletterqueue.group.enable=true", "t:max.message.bytes=1024", DeadLetters, "to 1KiB")
 	f("c:offsets.retention.minutes=2147483647", "", Offsets, "from forever to 7d")
 
 	f("dlq:topic.name=a", "", DeadLetters, `topic.name goes from a to ""`)

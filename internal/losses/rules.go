@@ -21,9 +21,9 @@ var (
 
 func hasRisks(d *config.Def) bool { return len(d.Risks) > 0 }
 
-// Retention are the settings that can lose records, and that a topic can inherit.
+// Retention are the settings that can lose a protected topic's records, and that a topic can inherit.
 var Retention = config.NamesOf(config.TopicRows(func(d *config.Def) bool {
-	return d.CanLose(Records) && len(d.Synonyms) > 0
+	return slices.ContainsFunc(d.Loses(), config.Risk.DecidesRecords) && len(d.Synonyms) > 0
 }))
 
 // overriding has the topic settings that replace another, by the name of that.
@@ -145,7 +145,7 @@ func (t transition) meets(risk config.Risk) bool {
 		from := before.limit("min.insync.replicas")
 		return max(after.limit("min.insync.replicas"), replicas/2+1) < min(from, cmp.Or(replicas, from))
 	case config.TakesLetters:
-		return config.Bool(before.own[config.DeadLetterOptIn]) && config.Bool(after.own[config.DeadLetterOptIn])
+		return config.Bool(before.own[config.DeadLetterOptIn])
 	case config.WithLetters:
 		return before.hasLetters() && after.hasLetters()
 	case config.WithoutLetters:
@@ -162,7 +162,8 @@ func (t transition) withCut(l Loss, risk config.Risk) Loss {
 	if l.Kind != Records {
 		return l
 	}
-	l.Protected = config.Protected(t.before.own) || config.Protected(t.after.own)
+	l.Sooner = risk.Sooner
+	l.Protected = !l.Sooner && (config.Protected(t.before.own) || config.Protected(t.after.own))
 	l.Compacts = risk.Compacts()
 	limit := limitOf(l.Setting, l.To)
 	switch {

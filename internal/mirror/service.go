@@ -85,11 +85,14 @@ func New(opts Options) *Service {
 	return s
 }
 
-// Create defines a mirror. It refuses a source that is unsuitable, but not one that is unreachable.
-func (s *Service) Create(ctx context.Context, name string, m cluster.Mirror) error {
+// Create defines a mirror. It refuses a source that is unsuitable, but not one that is only unreachable.
+func (s *Service) Create(ctx context.Context, name string, m cluster.Mirror, acceptLoss bool) error {
 	if s.opts.Store.View().MirrorLevel() == nil && m.Validate() == nil {
 		if err := s.probe(ctx, m); errors.Is(err, errSelf) || errors.Is(err, source.ErrTooOld) {
 			return fmt.Errorf("create mirror %s: %w: %w", name, cluster.ErrInvalidMirror, err)
+		}
+		if err := s.checkCreation(ctx, name, m, acceptLoss); err != nil {
+			return err
 		}
 	}
 	rev, err := s.opts.Store.CreateMirror(ctx, name, m)

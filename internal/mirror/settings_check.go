@@ -82,7 +82,7 @@ func (s *Service) countDeleted(ctx context.Context, v *cluster.View, found []set
 				count = counts[broker.TopicCut{Topic: topic, Cut: *e.Cut}]
 			}
 			deletes := count != losses.Count{}
-			losesRecords := deletes || e.Kind == report.LostRecords && !e.Past // no correction undoes that
+			losesRecords := deletes || e.Kind == report.LostRecords && !e.Past && !e.Sooner // see losses.Loss.Sooner; no correction undoes the past
 			e.Records += count.Records
 			e.Uncounted += count.Uncounted
 			e.Protected = e.Protected || losesRecords && config.Protected(v.Topics.Get(topic).Config)
@@ -103,6 +103,63 @@ func (s *Service) checkOverrides(ctx context.Context, name string, change func(*
 	lost := s.overridesLoss(ctx, v, name, next, activeTopics(v, name))
 	lost = append(lost, s.unsetLoss(ctx, v, name, next)...)
 	return lost.Check(false, acceptLoss)
+}
+
+// checkCreation checks what a new mirror's own settings would compact of the records that the source has.
+func (s *Service) checkCreation(ctx context.Context, name string, m cluster.Mirror, acceptLoss bool) error {
+	if !mayCompact(m.Config) {
+		return nil
+	}
+	lost, err := s.creationLoss(ctx, name, m)
+	if err != nil {
+		message := "the mirror's own settings may compact the copies, and those of the source are unknown: " + explainTimeout(err, m).Error()
+		lost = report.Loss{{Kind: report.LostUnknown, Message: message, Lasting: true}}
+	}
+	return lost.Check(false, acceptLoss)
+}
+
+func mayCompact(overrides map[string]string) bool {
+	for name, value := range overrides {
+		compacts := func(r config.Risk) bool { return r.Compacts() && r.When.Reaches(value) }
+		if def, known := config.Topic(name); known && slices.ContainsFunc(def.Loses(), compacts) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Service) creationLoss(ctx context.Context, name string, m cluster.Mirror) (report.Loss, error) {
+	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	src, err := source.Describe(ctx, client, m)
+	if err != nil {
+		return nil, err
+	}
+	p := s.plannerOf(s.opts.Store.View(), name, m)
+	topics := p.plan(src).create
+	before := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	after := losses.State{Brokers: p.brokers, Topics: map[string]losses.Settings{}}
+	for _, t := range topics {
+		before.Topics[t.Name] = settingsOf(t)
+		after.Topics[t.Name], _ = p.settings(cluster.Topic{}, t)
+	}
+	ends := source.ListEnds(ctx, client, topics)
+	var lost report.Loss
+	for _, l := range losses.Between(before, after) {
+		if !l.Compacts {
+			continue
+		}
+		e := lostBy(l)
+		e.Lasting = slices.ContainsFunc(ends[l.Name], func(end int64) bool { return end != 0 }) // an unknown one is -1
+		e.Protected = l.Protected
+		lost = append(lost, e)
+	}
+	return lost, nil
 }
 
 // unsetLoss returns the limits that would outlast their overrides, because the source's values are unknown. A
@@ -165,6 +222,11 @@ func (s *Service) overridesLoss(ctx context.Context, v *cluster.View, name strin
 	found := slices.DeleteFunc(losses.Between(before, after), func(l losses.Loss) bool {
 		return !l.AtOnce() && !next.Promote.Selects(l.Name)
 	})
+	for i, l := range found {
+		if l.Compacts { // records that are too young today go later, and no promotion asks first
+			found[i].Cut = losses.AllRecords
+		}
+	}
 	s.opts.Broker.CountLosses(ctx, found)
 	var lost report.Loss
 	for _, l := range found {

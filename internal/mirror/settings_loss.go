@@ -51,6 +51,9 @@ type settingLoss struct {
 	Overrides []string `json:"overrides,omitempty"`
 	// Past says that the entry is about what earlier settings have removed. See earlierRemovals.
 	Past bool `json:"past,omitempty"`
+	// Compacts and Sooner are those of the losses.Loss.
+	Compacts bool `json:"compacts,omitempty"`
+	Sooner   bool `json:"sooner,omitempty"`
 }
 
 // settingsLoss compares the source's settings with those that a promotion would put into effect here. It uses
@@ -74,8 +77,12 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 	all := []settingLoss{}
 	found := losses.Between(before, after)
 	for _, l := range found {
-		e := settingLoss{Lost: lostBy(l)}
-		if e.Lasting = l.Kind.Destroys(); e.Lasting {
+		e := settingLoss{Lost: lostBy(l), Compacts: l.Compacts, Sooner: l.Sooner}
+		e.Lasting = l.Kind.Destroys()
+		if l.Kind == losses.DeadLetters && l.Of == losses.Topic {
+			e.Lasting = p.receivesCopies(l.Name, after.Groups)
+		}
+		if e.Lasting {
 			e.Message += "; to avoid that, run " + p.remedy(l)
 		}
 		if l.Setting == "retention.bytes" {
@@ -87,6 +94,15 @@ func (p planner) settingsLoss(src sourceSettings) []settingLoss {
 		all = append(all, e)
 	}
 	return append(all, slices.Concat(p.earlierRemovals(found), p.beginningRetention(unknown))...)
+}
+
+// receivesCopies reports whether one of the source's groups, or a local one, would copy records to a dead-letter topic.
+func (p planner) receivesCopies(topic string, mirrored map[string]losses.Settings) bool {
+	groups := slices.Collect(maps.Values(mirrored))
+	for _, g := range p.view.GroupConfigs {
+		groups = append(groups, g.Config)
+	}
+	return slices.ContainsFunc(groups, func(g losses.Settings) bool { return p.brokers.CopiesLettersTo(topic, g) })
 }
 
 // beginningRetention names the limits that a promotion would put into effect for topics whose source is unknown.
@@ -147,6 +163,9 @@ func weigh(found []settingLoss, local map[string][]report.Partition, o observati
 		case e.Kind == report.LostOffsets:
 			e.Lasting = len(o.Groups) > 0 || !o.GroupsRead
 		}
+		if e.Compacts && slices.ContainsFunc(local[e.Topics[0]], mayLackRecords) {
+			e.Message += "; the copy may already lack records, so while the source works, also delete the topic here to copy it again"
+		}
 		if e.Lasting {
 			lasting = append(lasting, e.Lost)
 		} else {
@@ -181,8 +200,6 @@ func (p planner) remedy(l losses.Loss) string {
 		return fmt.Sprintf("raftsman group config unset %s %s", l.Name, l.Setting)
 	case l.Of == losses.Cluster:
 		return fmt.Sprintf("raftsman cluster config set %s=%s", l.Setting, l.From)
-	case overridden && l.Compacts:
-		return fmt.Sprintf("raftsman mirror set %s --unset %s; compaction has already begun, so while the source works, also delete the topic here to copy it again", p.name, l.Setting)
 	case overridden:
 		return fmt.Sprintf("raftsman mirror set %s --unset %s", p.name, l.Setting)
 	}

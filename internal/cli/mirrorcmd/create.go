@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
@@ -23,6 +24,7 @@ func newCreate() *cobra.Command {
 	var (
 		d            definition
 		validateOnly bool
+		acceptLoss   bool
 	)
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -38,14 +40,15 @@ is an error.`,
 		Example: `  raftsman mirror create old --from kafka-1:9092 --dry-run
   raftsman mirror create old --from kafka-1:9093 --credentials old --topics 'orders-*' --acls`,
 		Args: oneName, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) error { return d.create(cmd, args[0], validateOnly) },
+		RunE: func(cmd *cobra.Command, args []string) error { return d.create(cmd, args[0], validateOnly, acceptLoss) },
 	}
 	d.bind(cmd)
 	cmd.Flags().BoolVar(&validateOnly, "dry-run", false, "report what would be copied and what would not, and change nothing")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go ahead even if --config, such as cleanup.policy=compact, removes records that the source keeps")
 	return cmd
 }
 
-func (d *definition) create(cmd *cobra.Command, name string, validateOnly bool) error {
+func (d *definition) create(cmd *cobra.Command, name string, validateOnly, acceptLoss bool) error {
 	u, err := d.changes(cmd)
 	if err != nil {
 		return err
@@ -76,7 +79,8 @@ func (d *definition) create(cmd *cobra.Command, name string, validateOnly bool) 
 	if !plan.Feasible {
 		return exitcode.With(exitcode.Refused, fmt.Errorf("mirror %s was not created, because it could not run; check --from and --credentials against the errors above", name))
 	}
-	return d.to.change(cmd, d.format, "/"+name, m)
+	creation := httpapi.MirrorCreation{Mirror: m, AcceptLoss: acceptLoss}
+	return sendAccepting(&creation.AcceptLoss, func() error { return d.to.change(cmd, d.format, "/"+name, creation) })
 }
 
 func planTable(w io.Writer, p report.Preflight) {

@@ -20,6 +20,9 @@ type Risk struct {
 // Compacts reports whether compaction causes the loss.
 func (r Risk) Compacts() bool { return r.If == Compacted || r.When == AddsCompact }
 
+// DecidesRecords reports whether the change decides which records may go, and not only when they do.
+func (r Risk) DecidesRecords() bool { return r.Kind == LosesRecords && !r.Sooner }
+
 // LossKind says what is lost.
 type LossKind string
 
@@ -181,4 +184,9 @@ func NamesOf(rows []*Def) []string {
 		all[i] = d.Name
 	}
 	return all
+}
+
+// CopiesLettersTo reports whether a group with these settings copies the keys and values of its failed jobs to a topic.
+func (b Brokers) CopiesLettersTo(topic string, group map[string]string) bool {
+	return b.GroupValue(group, DeadLetterTopic) == topic && b.ShareSettings(group).CopyRecords
 }
