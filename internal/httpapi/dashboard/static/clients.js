@@ -17,6 +17,7 @@ import { mayOnCluster } from "./permissions.js";
  * @typedef {{unasked: {node: number, error: string}[], gateway?: string, node_gateways?: number[]}} Coverage
  */
 
+/** @type {{by: string, field: "user" | "client_id" | "address", title: string}[]} */
 const names = [
   { by: "user", field: "user", title: "User" },
   { by: "client-id", field: "client_id", title: "Client id" },
@@ -37,9 +38,10 @@ const unasked = (c) => c.unasked.map((u) => `Node ${u.node} ${u.error}.`);
 
 /**
  * @param {string} title
- * @param {string} field
+ * @param {"requests_per_second" | "received_bytes_per_second" | "sent_bytes_per_second" | "throttled_seconds" | "waited_seconds"} field
  * @param {(n: number) => string} write
  * @param {boolean} [wide]
+ * @returns {import("./table.js").Column<Row>}
  */
 const figure = (title, field, write, wide) => ({ title, num: true, wide, value: (r) => r[field], show: (r) => (r[field] ? write(r[field]) : "–") });
 
@@ -69,7 +71,7 @@ function disconnectButton(r, shown, then) {
  */
 const clientColumns = (shown, refresh) => [
   { title: "Rank", num: true, wide: true, value: (r) => r.rank },
-  ...shown.map(({ field, title }) => ({ title, main: shown.length === 1 || field === "client_id", value: (r) => r[field] || null })),
+  ...shown.map(({ field, title }) => ({ title, main: shown.length === 1 || field === "client_id", value: (/** @type {Row} */ r) => r[field] || null })),
   { title: "Software", wide: true, value: (r) => r.software.join(", ") || null },
   { title: "At", wide: true, value: (r) => (r.at_gateway ? "gateway" : r.nodes.join(", ")) },
   { title: "Connections", num: true, value: (r) => r.connections, show: (r) => count(r.connections) },
@@ -91,7 +93,7 @@ const resourceColumns = [
   { title: "At", value: (u) => u.node ?? 0, show: (u) => (u.node ? nodeLink(u.node) : "gateway") },
   { title: "Used", num: true, value: (u) => u.used / u.size, show: (u) => `${amount(u.used, u.unit)} of ${amount(u.size, u.unit)}` },
   { title: "Waiting", num: true, value: (u) => u.waiting },
-  { title: "Largest owner", value: (u) => (u.largest_owner ? `${u.largest_owner} (${amount(u.largest_owner_holds, u.unit)})` : null) },
+  { title: "Largest owner", value: (u) => (u.largest_owner ? `${u.largest_owner} (${amount(u.largest_owner_holds ?? 0, u.unit)})` : null) },
   { title: "Flag", wide: true, value: (u) => u.flag },
 ];
 
@@ -132,8 +134,8 @@ export function clients(main, query) {
   const poll = new Poll("/api/dashboard/clients", grouping && { by: grouping.by }, 3000, (/** @type {Poll} */ p) => {
     put(freshness, p.error + p.age, () => asOf(p));
     if (!p.value) return;
-    table.set(p.value.clients.map((r, i) => ({ ...r, rank: i + 1 })));
-    resources.set(p.value.resources.filter((u) => u.waiting > 0 || 2 * u.used >= u.size));
+    table.set(p.value.clients.map((/** @type {Row} */ r, /** @type {number} */ i) => ({ ...r, rank: i + 1 })));
+    resources.set(p.value.resources.filter((/** @type {Usage} */ u) => u.waiting > 0 || 2 * u.used >= u.size));
     text(problem, p.value.unasked.length ? "The list is incomplete. " + unasked(p.value).join(" ") : "");
     text(footnote, remarks(p.value));
   });
