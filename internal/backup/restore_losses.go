@@ -58,10 +58,14 @@ func (r *restorer) checkLosses(ctx context.Context, topics []chosen, groups []Gr
 			refusal.Losses = append(refusal.Losses, h.text+"; to keep them, "+h.remedy)
 		}
 	}
-	if len(refusal.Losses) > 0 {
-		return &refusal
+	if len(refusal.Losses) == 0 {
+		return nil
 	}
-	return nil
+	// That a topic has other records comes first, because no setting remedies it.
+	if err := r.eachOf(ctx, topics, r.checkLeftAlone); err != nil {
+		return err
+	}
+	return &refusal
 }
 
 func (r *restorer) topicHarms(t chosen, e *exposure) (all []harm) {
@@ -82,6 +86,8 @@ func (r *restorer) topicHarms(t chosen, e *exposure) (all []harm) {
 			h.text = fmt.Sprintf("topic %s is protected, but %s keeps less than it had", t.into, setting)
 		case threat.unchosen && e.live > 0:
 			h.text = fmt.Sprintf("topic %s would lose its %d records sooner, because it has %s and had %s", t.into, e.live, setting, readable(threat.setting, threat.keeping))
+		case threat.unchosen && t.keepsSettings() && t.isEmpty():
+			h.text = fmt.Sprintf("topic %s would lose new records sooner, because it has %s and had %s", t.into, setting, readable(threat.setting, threat.keeping))
 		default:
 			continue
 		}

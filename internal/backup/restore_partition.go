@@ -52,9 +52,6 @@ func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
 		return err
 	}
 	q := r.request(t, index, part)
-	if s.Token == 0 && s.Ended == q.Token && s.Next > 0 {
-		return nil
-	}
 	if s.Token == 0 && s.Next > 0 {
 		return r.restored(ctx, t, part, s)
 	}
@@ -71,6 +68,22 @@ func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
 	}
 	r.filled[partKey(t.ID, index)] = s.Next
 	return nil
+}
+
+// checkLeftAlone returns the error that begin has for a partition with records. It changes nothing.
+func (r *restorer) checkLeftAlone(ctx context.Context, t chosen, index int32) error {
+	if t.existing == nil || !t.leftAlone[index] {
+		return nil
+	}
+	part, err := r.readPart(ctx, t.Topic, index)
+	if err != nil {
+		return err
+	}
+	s, err := r.target.state(ctx, t.into, index)
+	if err != nil {
+		return err
+	}
+	return r.restored(ctx, t, part, s)
 }
 
 // next is up to where a partition is filled; ok is false if it was open already.
@@ -146,6 +159,9 @@ func (r *restorer) open(ctx context.Context, t chosen, index int32) error {
 // restored says why a partition that has records can't be what an earlier try has
 // restored and opened, or nil.
 func (r *restorer) restored(ctx context.Context, t chosen, part *Part, s httpapi.RefillState) error {
+	if s.Ended == r.token(t, part.Partition) {
+		return nil
+	}
 	refused := fmt.Errorf("topic %s is not empty: its offsets go from %d to %d; delete it, or restore under another name", t.into, s.Start, s.Next)
 	if config.IsRegistry(t.into, t.Config) {
 		refused = fmt.Errorf("the cluster has other schemas than the backup: stop the applications that register them, delete the topic %s after setting %s=false, and restore again",

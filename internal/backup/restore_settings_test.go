@@ -176,6 +176,38 @@ func TestRestoreIntoAnExistingTopic(t *testing.T) {
 	noError(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "invalid"}).FirstErr())
 }
 
+func TestRestoreGivesRemediesThatWork(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.AutoCreateTopics = true })
+	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	adm := kadm.NewClient(client)
+	r := restoring{t: t, place: tempPlace(t), into: c}
+	expect.That(adm.CreateTopic(ctx, 2, 1, pairs("cleanup.policy=compact"), "t")).Is(t, expect.Any, nil)
+	backUp := func() {
+		var err error
+		r.m, err = Create(ctx, r.place, client, CreateOptions{Topics: []string{"t"}})
+		noError(t, err)
+	}
+	backUp()
+	expect.That(strings.Contains(fmt.Sprint(r.m.Omitted), "auto.create")).Is(t, false)
+
+	r.create("narrow", "")
+	_, _, err := r.as("narrow", RestoreOptions{})
+	wantError(t, err, "has 2 in the backup: delete it")
+
+	expect.That(adm.CreateTopic(ctx, 2, 1, nil, "there")).Is(t, expect.Any, nil)
+	_, _, err = r.as("there", RestoreOptions{})
+	wantRefusal(t, err, "would lose new records sooner, because it has cleanup.policy=delete")
+
+	key := []byte("k")
+	records := []*kgo.Record{{Topic: "t", Key: key}, {Topic: "t", Key: key}, {Topic: "t", Partition: 1, Key: key}, {Topic: "there"}}
+	noError(t, client.ProduceSync(ctx, records...).FirstErr())
+	backUp()
+	_, _, err = r.as("there", RestoreOptions{OverwriteSettings: true})
+	wantError(t, err, "topic there is not empty")
+}
+
 func TestRestoreOfExpiredRecords(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, 1, nil)

@@ -116,7 +116,7 @@ func (r *restorer) inspect(ctx context.Context) (found []chosen, _ error) {
 			continue
 		}
 		if len(have.Partitions) != len(t.Partitions) {
-			return nil, fmt.Errorf("topic %s exists with %d partitions, and has %d in the backup: restore it under another name", t.into, len(have.Partitions), len(t.Partitions))
+			return nil, fmt.Errorf("topic %s exists with %d partitions, and has %d in the backup: delete it, or restore it under another name", t.into, len(have.Partitions), len(t.Partitions))
 		}
 		r.surviving[t.ID] = uuidOf(have.ID) == t.ID
 		r.topics[i].replicas = int16(max(have.Partitions.NumReplicas(), 1))

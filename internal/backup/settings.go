@@ -159,7 +159,7 @@ func (n nodeSettings) chosen() (ofCluster, ofNodes []string) {
 			for name, value := range layer.Values {
 				text := name + "=" + value
 				def, known := config.Broker(name)
-				isFlag := known && !def.ReadOnly && value != def.Default // the others describe the machine
+				isFlag := known && !def.ReadOnly && !def.IsDefault(value) // the others describe the machine
 				switch {
 				case layer.Source == config.DynamicDefaultBroker:
 					ofCluster = append(ofCluster, text)

@@ -50,19 +50,19 @@ func (f Failure) Denied() bool { return errors.Is(f.Err, kerr.ClusterAuthorizati
 
 // The parts that show how open a Kafka is.
 const (
-	BrokerSettings = "broker settings"
-	ACLs           = "ACLs"
+	brokerSettingsPart = "broker settings"
+	aclsPart           = "ACLs"
 )
 
 // parts run concurrently, so each has fields of its own. One that fails leaves them as they are.
 var parts = map[string]func(*Census, context.Context, *kgo.Client) error{
 	"topics":           (*Census).readTopics,
-	BrokerSettings:     (*Census).readBrokers,
+	brokerSettingsPart: (*Census).readBrokers,
 	"further settings": (*Census).readResources,
 	"groups":           (*Census).readGroups,
 	"users":            (*Census).readUsers,
 	"quotas":           (*Census).readQuotas,
-	ACLs:               (*Census).readACLs,
+	aclsPart:           (*Census).readACLs,
 	"access rules":     (*Census).readStanding,
 }
 

@@ -47,7 +47,8 @@ func (v *View) CanMirror(names ...string) error {
 	for _, name := range names {
 		if strings.HasPrefix(name, "__") && v.Level.Level < featurelevel.UnderscoreMirrors {
 			return fmt.Errorf("%w: a name that begins with __, such as %s, needs feature level %d, and the cluster is at %d: "+
-				"upgrade all nodes and run raftsman cluster level --raise", ErrInvalidMirror, name, featurelevel.UnderscoreMirrors, v.Level.Level)
+				"upgrade all nodes and run raftsman cluster level --raise, or leave it out by adding the pattern '_[_]%s' to --exclude",
+				ErrInvalidMirror, name, featurelevel.UnderscoreMirrors, v.Level.Level, name[2:])
 		}
 	}
 	return nil

@@ -2,26 +2,29 @@ package clusterfile
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/census"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
-// accountForRest names all that the cluster has, and for which a file has no section.
+// restTimeout keeps a broker that hangs from stalling an export.
+const restTimeout = 5 * time.Second
+
+// accountForRest names all that the cluster has and for which a file has no section, or that it cannot read.
 func (c *Cluster) accountForRest(ctx context.Context, s *state) error {
-	all := census.Take(ctx, c.Client, census.Census{})
+	reading, cancel := dial.WithTimeout(ctx, restTimeout)
+	defer cancel()
+	all := census.Take(reading, c.Client, census.Census{})
 	for _, f := range all.Unread {
-		if f.Part == census.BrokerSettings || f.Part == census.ACLs { // they show whether it is open
-			return fmt.Errorf("read the %s: %w", f.Part, f.Err)
-		}
 		s.leaveOut("the %s that cannot be listed: %v", f.Part, f.Err)
 	}
 	s.keepOpenness(all)
@@ -40,12 +43,12 @@ func (c *Cluster) accountForRest(ctx context.Context, s *state) error {
 	for kind, names := range groups {
 		s.leaveOut("the %s groups %s: a mirror or a backup copies their offsets", kind, listOf(names))
 	}
-	listed, err := kadm.NewClient(c.Client).ListTransactions(ctx, nil, nil)
+	listed, err := kadm.NewClient(c.Client).ListTransactions(reading, nil, nil)
 	if err != nil {
 		s.leaveOut("the transactional ids that cannot be listed: %v", clientutil.FirstShardError(err))
 	}
 	s.leaveOutAll("the transactional ids %s: their producers register them again", slices.Collect(maps.Keys(listed)))
-	return nil
+	return ctx.Err()
 }
 
 // noteBrokers names the settings of single brokers. Each raftsman cluster has machines of its own, but whoever leaves
@@ -58,6 +61,7 @@ func (s *state) noteBrokers(all census.Census) {
 			def, known := config.Broker(e.Name)
 			switch {
 			case e.Source == config.DynamicDefaultBroker, all.IsRaftsman() && e.OfMachine():
+			case all.IsRaftsman() && known && e.Source == config.StaticBroker && def.IsDefault(e.Value):
 			case s.brokerRetention != nil && isRetention(e.Name):
 				if _, exported := s.cluster.config[e.Name]; !exported {
 					converted = append(converted, e.Name)

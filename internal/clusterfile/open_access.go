@@ -14,9 +14,11 @@ const openAccess = "open-access"
 
 // openEntries are the entries of that section.
 var openEntries = map[string]census.Openness{
-	"everything":        {Everything: true},
-	"unnamed-resources": {Unnamed: true},
-	"super-users":       {SuperUsers: true},
+	"everything":              {Everything: true},
+	"unnamed-resources":       {Unnamed: true},
+	"maybe-unnamed-resources": {MaybeUnnamed: true},
+	"unknown":                 {Unknown: true},
+	"super-users":             {SuperUsers: true},
 }
 
 func (p *parser) openEntry(into map[string]int, entry field) {

@@ -24,7 +24,7 @@ func TestOpenAccessIsRefusedByAClosedCluster(t *testing.T) {
 		f(entry, nil, false)
 		f(entry, &auth.Standing{ReportOnly: true}, false)
 		f(entry, &auth.Standing{Super: true}, true)
-		f(entry, &auth.Standing{AllowUnnamed: true}, entry == "super-users")
+		f(entry, &auth.Standing{AllowUnnamed: true}, entry == "super-users" || entry == "unknown")
 	}
 	if _, err := Parse([]byte("open-access: [typo]"), Passwords{}); err == nil {
 		t.Error("an unknown entry is accepted")

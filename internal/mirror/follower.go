@@ -51,6 +51,7 @@ type follower struct {
 
 	// term.mu guards these.
 	census     *census.Census // only run changes it
+	principal  string         // of the mirror's user, as of the census
 	observed   observation
 	freshUntil time.Time
 	readAt     time.Time // of observed.Reading

@@ -24,7 +24,7 @@ const inertThreads = "the server sizes its own pools and buffers"
 // would be believed.
 var brokerTable = []Def{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Doc: "The address that each listener advertises (--kafka-advertise, --kafka-listener)."},
-	{Name: "auto.create.topics.enable", Type: Boolean, Default: "false", Mirror: Local, Risks: losesNothing,
+	{Name: "auto.create.topics.enable", Type: Boolean, Default: "false", FlagDefault: "true", Mirror: Local, Risks: losesNothing,
 		Doc: "Whether a client creates a topic by asking for it (--auto-create-topics)."},
 	{Name: AutoLeaderRebalance, Type: Boolean, Default: "true", Level: featurelevel.BrokerSettings, Mirror: Local, Risks: losesNothing,
 		Doc: "Whether leaderships return to their preferred leaders without an operator's request."},

@@ -33,6 +33,8 @@ type Def struct {
 	Type    Type
 	Default string
 	Doc     string // one sentence, for DescribeConfigs
+	// FlagDefault is the default of the setting's flag, where that differs. Clients see it as a static value.
+	FlagDefault string
 	// Inert says why a value has no effect here; empty: it has one.
 	Inert string
 	// ReadOnly can't be altered while nodes run.
@@ -182,4 +184,9 @@ func (d Def) asDefault(s Synonym) Def {
 	d.Mirror = Local
 	d.Risks = nil
 	return d
+}
+
+// IsDefault reports whether a value is the setting's default, or that of its flag.
+func (d *Def) IsDefault(value string) bool {
+	return value == d.Default || d.FlagDefault != "" && value == d.FlagDefault
 }

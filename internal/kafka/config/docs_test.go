@@ -81,8 +81,8 @@ func shownRisks(d *Def) string {
 
 func shownDefault(d *Def) string {
 	switch {
-	case d.Name == "auto.create.topics.enable": // the default of its flag, which a node always passes on
-		return "true"
+	case d.FlagDefault != "":
+		return d.FlagDefault
 	case d.Default == "9223372036854775807" || d.Default == "2147483647":
 		return "unlimited"
 	}

@@ -19,6 +19,14 @@ func TestUnderscoreTopicsWaitForTheirLevel(t *testing.T) {
 	if found := c.Withheld(); len(found) != 1 || found[0].Subject != "__connect" || c.View.CanCreateMirror("m", named) == nil {
 		t.Errorf("below the level: %v", found)
 	}
+	excluding := c
+	excluding.Mirror = cluster.Mirror{From: named.From, Exclude: []string{"_[_]connect"}}
+	if found, err := excluding.Withheld(), c.View.CanCreateMirror("m", excluding.Mirror); len(found) > 0 || err != nil {
+		t.Errorf("with the exclusion: %v, %v", found, err)
+	}
+	if advice := c.Withheld()[0].Message; !strings.Contains(advice, "'_[_]connect'") {
+		t.Errorf("the exclusion is not offered: %s", advice)
+	}
 	c.View.Level.Level++
 	if found, err := c.Withheld(), c.View.CanCreateMirror("m", named); len(found) > 0 || err != nil {
 		t.Errorf("at the level: %v, %v", found, err)

@@ -2,6 +2,7 @@
 package source
 
 import (
+	"crypto/tls"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/profile"
@@ -68,4 +70,20 @@ func (c Connector) Profile(m cluster.Mirror) (p profile.Profile, err error) {
 		}
 	}
 	return p, nil
+}
+
+// Principal returns what Kafka calls the mirror's user by default, or "" if its credentials do not tell.
+func (c Connector) Principal(m cluster.Mirror) string {
+	p, err := c.Profile(m)
+	if err != nil {
+		return ""
+	}
+	if p.User != "" {
+		return auth.UserPrefix + p.User
+	}
+	cert, err := tls.LoadX509KeyPair(p.Cert, p.Key)
+	if err != nil {
+		return ""
+	}
+	return auth.UserPrefix + cert.Leaf.Subject.String()
 }

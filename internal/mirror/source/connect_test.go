@@ -21,3 +21,15 @@ func TestCredentialsAreOnlyForTheirBrokers(t *testing.T) {
 		t.Errorf("another address: %v", err)
 	}
 }
+
+func TestPrincipalIsTheProfilesUser(t *testing.T) {
+	c := Connector{CredentialsDir: t.TempDir()}
+	const profile = "brokers: a:1\ntls: true\nmechanism: PLAIN\nuser: mirror\npassword: m\n"
+	if err := os.WriteFile(filepath.Join(c.CredentialsDir, "k.yaml"), []byte(profile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	named := c.Principal(cluster.Mirror{Credentials: "k", From: []string{"a:1"}})
+	if anonymous := c.Principal(cluster.Mirror{}); named != "User:mirror" || anonymous != "" {
+		t.Errorf("got %q and %q", named, anonymous)
+	}
+}
