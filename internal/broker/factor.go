@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -41,11 +40,10 @@ func (b *Broker) alterFactor(ctx context.Context, c kafka.ConfigChange, validate
 		return true, nil
 	}
 	op := cluster.Op{Kind: cluster.OpReplicationFactor, Topic: c.Resource.Name, ReplicationFactor: int16(factor)}
-	submitted, err := httpapi.Submit(ctx, b.Store, "", op)
-	if err != nil {
+	id := cluster.NewOpID(op)
+	if err := b.Store.CreateOp(ctx, id, op); err != nil {
 		return true, b.clusterError(err)
 	}
-	id := submitted.ID
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()
 	v, err = b.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Ops[id].State == cluster.OpRunning || v.Ops[id].State.Final() })

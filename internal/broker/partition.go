@@ -18,6 +18,9 @@ import (
 	"github.com/raftsman/raftsman/internal/transactions"
 )
 
+// errDiskFull makes clients look for another leader and try again.
+var errDiskFull = kafka.Errorf(kerr.KafkaStorageError, "%v", nodehealth.ErrDiskFull)
+
 // localPartition is a replica as the Kafka server sees it. The server compares such values.
 type localPartition struct {
 	p         *partition.Partition
@@ -41,7 +44,7 @@ func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kaf
 
 func (l localPartition) append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
 	if l.disk.Full() {
-		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
+		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: errDiskFull})
 		return nil
 	}
 	if l.redirects.holds(l.id) && l.redirects.join(l.id, l.refused(w, partition.ErrNotTaken, done)) {

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -213,6 +215,22 @@ func ValidateOpID(id string) error {
 		return fmt.Errorf("operation id %q: use up to 100 letters, digits, '.', '_' and '-'", id)
 	}
 	return nil
+}
+
+// NewOpID makes up an id that says what the operation is about.
+func NewOpID(op Op) string {
+	about := strconv.Itoa(int(op.Node))
+	if op.Kind == OpRaise || op.Kind == OpAcceptRollback || op.Kind == OpMerge {
+		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.New().String())
+	}
+	if op.Kind == OpReplicationFactor {
+		about = fmt.Sprintf("%.60s", op.Topic)
+	}
+	if op.Kind == OpMove || op.Kind == OpTransfer {
+		op.Topic = fmt.Sprintf("%.60s", op.Topic)
+		about = strings.NewReplacer(" ", "-", "/", "-").Replace(op.Subject())
+	}
+	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.New().String())
 }
 
 // NewOp is an operation under an id of its own.

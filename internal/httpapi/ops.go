@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
-	"uuid"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
@@ -61,22 +59,6 @@ type OpRequest struct {
 // Switch is the body of PUT /rebalance, and the answer.
 type Switch struct {
 	Paused *bool `json:"paused"`
-}
-
-// NewOpID makes up an id that says what the operation is about.
-func NewOpID(op cluster.Op) string {
-	about := strconv.Itoa(int(op.Node))
-	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback || op.Kind == cluster.OpMerge {
-		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.New().String())
-	}
-	if op.Kind == cluster.OpReplicationFactor {
-		about = fmt.Sprintf("%.60s", op.Topic)
-	}
-	if op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer {
-		op.Topic = fmt.Sprintf("%.60s", op.Topic)
-		about = strings.NewReplacer(" ", "-", "/", "-").Replace(op.Subject())
-	}
-	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.New().String())
 }
 
 // operator adds the paths of Options.Operator.

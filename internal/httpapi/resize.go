@@ -37,7 +37,7 @@ func startResize(r *http.Request, o Operator, reader *health.Reader) (any, error
 		var ops []cluster.NewOp
 		for _, node := range nodes {
 			op := cluster.Op{Kind: kind, Node: node}
-			id := NewOpID(op)
+			id := cluster.NewOpID(op)
 			ops, plan.Operations = append(ops, cluster.NewOp{ID: id, Op: op}), append(plan.Operations, id)
 		}
 		return o.CreateOps(r.Context(), ops)

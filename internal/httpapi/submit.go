@@ -21,7 +21,7 @@ func Submit(ctx context.Context, store OpStore, id string, op cluster.Op) (Opera
 		return Operation{}, refusal(http.StatusBadRequest, err.Error(), "see docs/reference/etcd-keys.md for the fields of each kind")
 	}
 	if id == "" {
-		id = NewOpID(op)
+		id = cluster.NewOpID(op)
 	}
 	if err := cluster.ValidateOpID(id); err != nil {
 		return Operation{}, refusal(http.StatusBadRequest, err.Error(), `omit "id" to have one generated`)

@@ -87,7 +87,7 @@ func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation
 		Shards: op.Shards, AllTopics: op.AllTopics,
 	}
 	if req.ID == "" {
-		req.ID = httpapi.NewOpID(op)
+		req.ID = cluster.NewOpID(op)
 	}
 	err = f.To.Call(cmd, http.MethodPost, "/ops", req, &made)
 	if err != nil && cmd.Context().Err() != nil {

@@ -11,11 +11,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -34,8 +32,8 @@ const (
 	inFlightShare = 6
 )
 
-// ErrDiskFull is what clients get: they look for another leader and try again.
-var ErrDiskFull = kafka.Errorf(kerr.KafkaStorageError, "the node's disk is nearly full and takes no more records; try again")
+// ErrDiskFull is the reason that writers are given while Monitor.Full is true.
+var ErrDiskFull = errors.New("the node's disk is nearly full and takes no more records; try again")
 
 // Disks holds a node's ledgers and what it knows of its peers' ledgers. It implements replication.Space.
 type Disks struct {
