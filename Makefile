@@ -18,18 +18,18 @@ TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1 $(VERBOSE)
 RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 $(VERBOSE) -race -tags invariants
 # The flags for simulated time. See docs/adr/0028-simulation.md.
 SIMULATED    = $(shell CGO_ENABLED=0 GOFLAGS="$(GOFLAGS)" go run ./internal/testkit/simgo) -tags=invariants,simulation -ldflags=-checklinkname=0
-SIMULATION   = $(TEST) $(SIMULATED) -v -timeout 0 ./internal/torture/simulation
+SIMULATION   = $(TEST) $(SIMULATED) -v -timeout 0 ./test/simulation
 ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.7.5
 # Debian 12 has 3.4.
 OLDER_ETCD  ?= debian 3.5.37 3.6.18
 ETCD_TESTS  := Etcd(Lost|Split|WithoutLeader|OutOfSpace|Snapshot|TLS|Users)|WithoutEtcd|ProbesWithoutEtcd|KeysDeletedByHand|EtcdctlManual
 FUZZTIME    ?= 30s
-# Packages with files for the build tag next: see internal/featurelevel.
-NEXT        := ./internal/featurelevel ./internal/cluster ./internal/replica/partition ./internal/raftnet
+# Packages with files for the build tag next: see internal/model/featurelevel.
+NEXT        := ./internal/model/featurelevel ./internal/cluster ./internal/replica/partition ./internal/raftnet
 # The packages of `make test`. Those that take longest start first, so that the others
 # compile meanwhile. One that needs large tools is left to test-long.
-QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/storage/seglog pkg/replication internal/cluster/etcdmember pkg/election \
-	internal/testkit/testcluster internal/cli internal/cluster/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
+QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/storage/seglog pkg/replication internal/etcd/etcdmember pkg/election \
+	internal/testkit/testcluster internal/cli internal/bootstrap/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
 	$(filter-out %/api/protogen,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.

@@ -14,7 +14,7 @@ go 1.27.0
 //   - etcd client: It connects only for its first request. Watch blocks until the server acknowledges it. Watches
 //     share one stream and its token.
 //   - etcd server: It reads trusted CAs only at its start, and checks names in certificates but not URIs. It raises its
-//     storage format by itself (internal/cluster/etcdmember/version.go).
+//     storage format by itself (internal/etcd/etcdmember/version.go).
 //   - gRPC: It reads from a socket's descriptor, which a simulated socket lacks.
 //   - Linux: Pages count as clean after a failed fsync, so a retry proves nothing.
 //

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes all files of a release in dist/: packages, archives for Linux (ARCHS) and macOS
 # (MACOS_ARCHS, which may be empty), a bill of materials of each binary, container images,
-# the Helm chart, and checksums. The version is that of internal/version/VERSION,
+# the Helm chart, and checksums. The version is that of internal/base/version/VERSION,
 # which CHANGELOG.md must name; SNAPSHOT=1 makes one of any other commit. The same commit,
 # with the same Go, gives the same bytes.
 #
@@ -19,9 +19,9 @@ if [ -n "${SNAPSHOT:-}" ]; then
 else
 	version=$(./deploy/packages/version.sh)
 	[[ $version != *-dev* && $version != *+dirty ]] ||
-		fail "this source is $version: commit a release's version in internal/version/VERSION, or give SNAPSHOT=1 for a trial"
+		fail "this source is $version: commit a release's version in internal/base/version/VERSION, or give SNAPSHOT=1 for a trial"
 	if [ -e .git ] && tags=$(git tag --points-at HEAD 'v[0-9]*') && [ -n "$tags" ]; then
-		grep -qxF "v$version" <<<"$tags" || fail "this commit has the tag $tags, but internal/version/VERSION says $version"
+		grep -qxF "v$version" <<<"$tags" || fail "this commit has the tag $tags, but internal/base/version/VERSION says $version"
 	fi
 	grep -q "^## \[\?$version\]\?\( \|$\)" CHANGELOG.md || fail "CHANGELOG.md has no \"## $version\""
 fi

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/bootstrap/datadir"
 	"github.com/raftsman/raftsman/internal/broker/producerid"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // partition backs one up. What is in the place already is not read again, or not

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (

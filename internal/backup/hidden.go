@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 )
 
 // errHiddenGroup refuses a backup of everything by a user whom a deny ACL keeps from a group.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
-	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const stateTopic = "__transaction_state"

@@ -15,7 +15,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 const (

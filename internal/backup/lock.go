@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // lockPoll is the pause between two listings of the locks.

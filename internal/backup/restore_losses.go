@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // LossError refuses a restore whose records or offsets the settings in effect would delete.

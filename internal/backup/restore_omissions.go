@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // nameOmissions tells what the backup and the restore leave out, and returns it.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // fillBytes is about how much is sent at a time: one entry of the partition's log.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // A threat is a setting of the restored topic that may delete restored records.

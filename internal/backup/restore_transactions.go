@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // checkLevel refuses a cluster that cannot store the transactions or share groups, before anything is changed.

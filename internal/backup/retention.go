@@ -7,8 +7,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // expires reports whether retention applies to a topic with these settings.

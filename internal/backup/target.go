@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Caller sends a request to a node's HTTP address; with "" to any node that answers.

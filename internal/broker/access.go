@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 var _ kafka.AccessStore = (*Broker)(nil)

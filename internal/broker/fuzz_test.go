@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/record/recordtest"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 )
 

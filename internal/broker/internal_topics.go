@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/transactions"
+	"github.com/raftsman/raftsman/internal/coordinator/transactions"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // maxStateBytes bounds a record of a group or a transaction, whatever clients may produce: it

@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/raftsman/raftsman/internal/kafka/clientutil"
+import "github.com/raftsman/raftsman/internal/client/clientutil"
 
 // DescribeTiers implements kafka.PartitionAdmin.
 func (l localPartition) DescribeTiers() *clientutil.PartitionTiers {

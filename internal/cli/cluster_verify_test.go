@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/clustercmd"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 )
 
 // TestClusterVerifyExitCodes: what a node says decides the exit code.

@@ -3,7 +3,7 @@ package cli
 import (
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 )
 
 // This file classifies every command, and every route, method and console action of the HTTP port. Each is

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 )
 
 // equivalents lists, for a command line of raftsman, its names in rpk, kaf, kafkactl, Confluent's CLI

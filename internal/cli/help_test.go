@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 )
 
 var flagInText = regexp.MustCompile(`(?:^|[\s(\[])(--[a-z][a-z0-9-]*[a-z0-9]|-[a-z])\b(-\*)?`)

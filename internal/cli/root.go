@@ -13,6 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/applycmd"
 	"github.com/raftsman/raftsman/internal/cli/backupcmd"
 	"github.com/raftsman/raftsman/internal/cli/benchcmd"
@@ -20,7 +23,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/clustercmd"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/debugcmd"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/kubecmd"
@@ -31,8 +33,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
 	"github.com/raftsman/raftsman/internal/cli/txncmd"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Main runs the process's command line and returns its exit code. version is the release's,

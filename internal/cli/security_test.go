@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/client/profile"
+	"github.com/raftsman/raftsman/internal/security/pki"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 

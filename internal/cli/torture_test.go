@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/debugcmd"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // User is the key of a user. The name is URL-escaped.

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 func TestOnlyValuesPutAfterTheUpgradeAreConverted(t *testing.T) {

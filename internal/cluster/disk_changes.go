@@ -9,7 +9,7 @@ import (
 	"strings"
 	"uuid"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -8,7 +8,7 @@
 // that operators write (strict.go). The table in key_kinds.go declares each kind of key.
 //
 //	meta                           {"cluster_id":"…","epoch":1,"format":1,"created":"…"}
-//	level                          Level: {"level":1}, raised by the winner alone, see internal/featurelevel
+//	level                          Level: {"level":1}, raised by the winner alone, see internal/model/featurelevel
 //	nodes/<node>                   Node, under the node's lease
 //	leader/<lease in hex>          Candidate, under the node's lease; lowest create revision wins
 //	topics/<topic>                 Topic

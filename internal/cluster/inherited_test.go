@@ -4,8 +4,8 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 type layers map[int32]losses.Settings

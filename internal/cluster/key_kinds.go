@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // keyKind is a key below the cluster's prefix or, if it ends in a slash, a directory of keys.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 var knownMirror = Mirror{ID: "M", From: []string{"h:1"}, Topics: []string{"a*"}, ClusterID: "C"}

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // raised notes in raised/<level>, for good, which version has raised the cluster: a

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 )
 
 // keepSaved saves the view when it has changed, at most once a SaveInterval,

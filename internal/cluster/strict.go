@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/suggest"
-	"github.com/raftsman/raftsman/internal/textio"
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/base/units"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // Values that operators write by hand are checked field by field: a misspelt or missing

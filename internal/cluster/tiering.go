@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 const keyTieredStorage = "tiered-storage"

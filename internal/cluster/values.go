@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // FormatVersion is the version of the keys and values that this code writes.

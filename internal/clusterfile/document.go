@@ -17,8 +17,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // Document is a file's content, or a cluster's. A nil map is a section that the file does not manage,

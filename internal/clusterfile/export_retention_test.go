@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // described takes settings as NAME=VALUE. A "*" marks one from the broker's file, and the others are defaults.

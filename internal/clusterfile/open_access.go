@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/census"
+	"github.com/raftsman/raftsman/internal/client/census"
 )
 
 // openAccess is the section in which an export says what its source allows without an ACL. No request can give

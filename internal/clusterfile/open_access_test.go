@@ -3,7 +3,7 @@ package clusterfile
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 func TestOpenAccessIsRefusedByAClosedCluster(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/raftsman/raftsman/internal/base/filekind"
+	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/filekind"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/suggest"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // Passwords read the passwords that a document refers to. They never return an empty one.

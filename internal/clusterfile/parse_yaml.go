@@ -7,8 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/raftsman/raftsman/internal/suggest"
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 // field is a value with its key. The zero value is a key that is absent.

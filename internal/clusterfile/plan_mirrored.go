@@ -3,8 +3,8 @@ package clusterfile
 import (
 	"maps"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // leaveToMirror returns a topic's wanted settings, with the present values of those that its mirror maintains.

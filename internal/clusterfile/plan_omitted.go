@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
+	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // keepProtection adds to the wanted settings each protection that they leave out. Only a stated value lifts one.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // encodeBatch makes one batch of records that were written at a time, in ms. txn may be nil.

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Options of a coordinator. All but Topics, Metrics and MaxWaiting are needed.

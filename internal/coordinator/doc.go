@@ -38,7 +38,7 @@
 // Offsets of a transaction are a transactional batch, and stay pending in the machine until
 // their marker is committed. Markers pass through the same goroutine (Mark), so that no fetch
 // after a marker's acknowledgement sees the old offsets. [Scan] leaves out aborted batches.
-// internal/transactions shares [Log], [Scan], [Set], [Relay] and [Topic].
+// internal/coordinator/transactions shares [Log], [Scan], [Set], [Relay] and [Topic].
 //
 // # Sessions
 //

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // load returns a machine that knows what the log holds. Errors: those of Scan.

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 

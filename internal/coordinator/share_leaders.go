@@ -11,12 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/limits/fair"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 

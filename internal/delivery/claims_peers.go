@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // A node sends all of its claims to all peers when they change, and repeats that while it has any. The

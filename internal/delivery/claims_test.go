@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 

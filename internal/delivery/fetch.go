@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // A read is sized for the requested records by the last one, or by firstRecordBytes, plus readSlack.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 func TestRedriveNeedsItsLevel(t *testing.T) {

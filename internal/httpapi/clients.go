@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
 )
 
 // clientRoutes adds the routes of Options.ClientList.

@@ -3,8 +3,8 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 // markContact tells a client that other nodes may know more. A node that is cut off also ends the

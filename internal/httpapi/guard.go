@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/security/guard"
 )
 
 // guarded stands before every route that does not guard itself, so that a new one is covered.

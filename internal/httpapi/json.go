@@ -9,10 +9,10 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
 // maxOp bounds the body of a request that changes something.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/base/metricset"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
-	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // metrics of requests. path is the pattern that took one, never what a client

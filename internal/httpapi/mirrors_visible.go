@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 const hiddenName = health.Hidden

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 // Probes answer load balancers about one node: each is 200 or 503, with a line

@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/cluster/seed"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/seed"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/pki"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 // Seed is what a node needs to answer nodes and gateways that look for its cluster.

@@ -13,17 +13,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/mirror/report"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/guard"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 const (

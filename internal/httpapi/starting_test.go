@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 // A probe that was accepted just before the start ended is answered.

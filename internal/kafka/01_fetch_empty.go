@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Compaction, restores and mirrors leave batches without records, and batches whose last records are gone.

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // encode writes the response's body without the records, and says where they

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // InitProducerId (key 22), versions 0-5

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // CreateDelegationToken (key 38) and DescribeDelegationToken (key 41), versions 1-3;

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/delivery"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // ShareErrorBackoff delays a response that has errors and no records, because clients fetch again at once.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 const minHeldWait = 5 * time.Millisecond

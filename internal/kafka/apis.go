@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
 const apiVersionsKey = 18

@@ -3,8 +3,8 @@ package kafka
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Backend is the node behind the door. All methods may be called at once from

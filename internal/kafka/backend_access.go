@@ -3,7 +3,7 @@ package kafka
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // AccessStore has the cluster's users, ACLs and quotas. What was changed is in force on this node

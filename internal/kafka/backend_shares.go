@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/delivery"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // Shares delivers records to share groups. The first four methods are those of [delivery.Service], for

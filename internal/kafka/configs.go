@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // The configuration APIs (keys 32, 33 and 44) name resources by a type and a

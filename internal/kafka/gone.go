@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 // A request that its client has given up must not use up the quota, or a client that retries never gets on.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // The memory of responses is a pool that owners share (package fair). A fetch reads as much as it is granted,

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // Options.MaxPerHost does not apply to nodes and gateways. A connection beyond it therefore has a moment

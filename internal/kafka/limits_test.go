@@ -3,7 +3,7 @@ package kafka
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 func TestDescribedLimitsAreEnforcedOnes(t *testing.T) {

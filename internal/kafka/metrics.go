@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/base/metricset"
 )
 
 // metrics are the door's counters. Those of one API are resolved once and

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // Connections are a pool that owners share (package fair). When it is full, a new connection is a

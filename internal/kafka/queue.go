@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // queue holds the exchanges of a connection from the arrival of the request

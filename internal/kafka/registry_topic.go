@@ -3,9 +3,9 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 var errRegistryTopic = Errorf(kerr.InvalidTopicException, "%s belongs to the schema registry: use raftsman schema, or the registry's API", config.SchemasTopic)

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 func TestShareHeldRecordsLimitTheWait(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/tracing"
+	"github.com/raftsman/raftsman/internal/base/tracing"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // A Produce that is traced notes times as it goes by. Its spans are made once the

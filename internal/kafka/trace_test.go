@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/raftsman/raftsman/internal/tracing"
+	"github.com/raftsman/raftsman/internal/base/tracing"
 )
 
 // A request that is not traced costs no allocation: without a tracer, when chance

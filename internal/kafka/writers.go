@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // A generation of Writers ends after this many entries, or this long. Two are kept.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 func TestWritersAreBounded(t *testing.T) {

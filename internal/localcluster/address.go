@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
 )
 
 // Address is one port of the cluster. Each field is a HOST:PORT.

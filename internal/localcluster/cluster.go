@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

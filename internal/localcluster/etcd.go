@@ -12,9 +12,9 @@ import (
 
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/cluster/localetcd"
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
+	"github.com/raftsman/raftsman/internal/etcd/localetcd"
 )
 
 // runEtcd starts etcd, and supervises it until stop if it uses TLS.

@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/client/profile"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 // certify creates the CA in the first node's directory, and gives every node a certificate, as

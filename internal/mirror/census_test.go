@@ -3,7 +3,7 @@ package mirror
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 func TestOnlyGrantsOfApplicationsEndALockout(t *testing.T) {

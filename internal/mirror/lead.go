@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
-	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 func localTopic(state cluster.MirrorTopicState, partitions int32) cluster.Topic {

@@ -31,17 +31,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/auth/audit"
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/broker"
-	"github.com/raftsman/raftsman/internal/census"
+	"github.com/raftsman/raftsman/internal/client/census"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/coordinator/transactions"
 	"github.com/raftsman/raftsman/internal/mirror/copier"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/transactions"
+	"github.com/raftsman/raftsman/internal/security/audit"
 )
 
 // probeTimeout bounds an attempt to identify a source.

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // The checks in this file return a report.Refusal for a step that would lose what the source keeps.

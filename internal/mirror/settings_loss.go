@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/losses"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // sourceSettings are the last known ones, or zero. They outlive the source, and are not changed once they are shared.

@@ -7,13 +7,13 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 	"github.com/raftsman/raftsman/internal/mirror/switchover"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // Switch takes one step of a switch on this cluster.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 

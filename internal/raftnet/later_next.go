@@ -5,7 +5,7 @@ package raftnet
 import (
 	"encoding/binary"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // protocolVersion is the highest that this program speaks: version 2 has the

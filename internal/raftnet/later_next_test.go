@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // The level travels only when the cluster has reached it, and only between versions

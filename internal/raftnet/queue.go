@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 const (

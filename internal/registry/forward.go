@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/access"
 )
 
 // headerForwarded marks a request from another node. If the receiver does not lead, it responds with 421.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // registered is the response to a registration. It has no text, which clients would cache in place of the form that they sent.

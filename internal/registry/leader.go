@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/coordinator"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )

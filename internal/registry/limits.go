@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 var errBusy = errors.New("the node is busy with other requests to the registry")

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // flag also takes "True", which Python's client sends.

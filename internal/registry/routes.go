@@ -7,9 +7,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // A route is one of the API.

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 // The limits of fetching one schema with all its references.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/publicca"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/security/pki"
+	"github.com/raftsman/raftsman/internal/security/publicca"
 )
 
 // Config says how to reach a registry.

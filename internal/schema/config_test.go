@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/pki/publicca"
+	"github.com/raftsman/raftsman/internal/security/publicca"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 // stage is how far a node is secured.

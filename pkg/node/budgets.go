@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // budgets bound the memory of what clients can create.

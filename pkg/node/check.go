@@ -10,10 +10,10 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/etcd/etcdclient"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )

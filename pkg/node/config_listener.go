@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // KafkaListener is a port for Kafka clients.

@@ -3,7 +3,7 @@ package node
 import (
 	"cmp"
 
-	"github.com/raftsman/raftsman/internal/resources"
+	"github.com/raftsman/raftsman/internal/bootstrap/resources"
 )
 
 // fitDefaults fills in the settings whose defaults follow the memory and the volume.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/oauth"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/oauth"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 // Security says how a node is secured. docs/operations/security.md describes the procedures.

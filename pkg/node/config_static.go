@@ -3,7 +3,7 @@ package node
 import (
 	"strconv"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/replica"
 )
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"net"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/cluster/join"
-	"github.com/raftsman/raftsman/internal/cluster/seed"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/bootstrap/join"
+	"github.com/raftsman/raftsman/internal/bootstrap/seed"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 func (c *Config) exposure() tlsnet.Exposure {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/units"
 )
 
 // clusterFlags returns the flags that should be the same on all nodes, as the command line takes them. The node

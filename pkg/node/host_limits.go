@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/kafka/hostlimit"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/hostlimit"
 )
 
 // followHostLimits applies max.connections.per.ip and its overrides, for the Kafka port and the node's gateway.

@@ -9,9 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/raftsman/raftsman/internal/cluster/seed"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/bootstrap/seed"
 )
 
 const modeInterval = 10 * time.Second

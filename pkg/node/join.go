@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster/discovery"
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/cluster/join"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/bootstrap/datadir"
+	"github.com/raftsman/raftsman/internal/bootstrap/discovery"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/join"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/bootstrap/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/raftsman/raftsman/internal/census"
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/client/census"
 	"github.com/raftsman/raftsman/internal/mirror"
 	"github.com/raftsman/raftsman/internal/mirror/copier"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"

@@ -10,18 +10,18 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/base/watchdog"
+	"github.com/raftsman/raftsman/internal/bootstrap/datadir"
+	"github.com/raftsman/raftsman/internal/bootstrap/registration"
+	"github.com/raftsman/raftsman/internal/bootstrap/resources"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/cluster/registration"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/kafka/hostlimit"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/resources"
-	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/limits/fair"
+	"github.com/raftsman/raftsman/internal/model/hostlimit"
+	"github.com/raftsman/raftsman/internal/security/pki"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/watchdog"
 )
 
 // Node is one member of a cluster.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // checkTokenLevel refuses groups and single sign-on while a node of an earlier release may run, because that

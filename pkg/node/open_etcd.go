@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/etcd/etcdclient"
 )
 
 // How long etcd has to show that it serves anybody. A restart must not wait long for an etcd that is down.

@@ -16,11 +16,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
-	"github.com/raftsman/raftsman/internal/cluster/seed"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/seed"
+	"github.com/raftsman/raftsman/internal/client/adminclient"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // applyThrottles lets Kafka's replication throttles replace --rebalance-rate.

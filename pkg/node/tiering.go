@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster/tierstore"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
+	"github.com/raftsman/raftsman/internal/replica/tierstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 

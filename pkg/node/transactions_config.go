@@ -3,8 +3,8 @@ package node
 import (
 	"time"
 
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/transactions"
+	"github.com/raftsman/raftsman/internal/coordinator/transactions"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // transactionConfig reads the broker configurations of transactions.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
 )
 
 // recheckTimeout is how long etcd has to report that security was turned off while this node was down.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/tracing"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/replica/integrity"
-	"github.com/raftsman/raftsman/internal/tracing"
 )
 
 const (

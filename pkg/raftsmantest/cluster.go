@@ -24,9 +24,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/client/profile"
 	"github.com/raftsman/raftsman/internal/localcluster"
-	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/pkg/node"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 )
 
 // Target is the membership that a group shall reach. Targets are ordered by

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // A leader is judged by whether its entries make progress, not by whether its node answers

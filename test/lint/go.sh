@@ -31,7 +31,7 @@ lint -tags "$tags" ./...
 mapfile -t next < <(grep -rl --include='*.go' '^//go:build next' ./cmd ./internal ./pkg | xargs -n1 dirname | sort -u)
 lint -tags next "${next[@]}"
 
-lint -tags invariants ./internal/invariants
+lint -tags invariants ./internal/base/invariants
 
 # The files that the simulation adds to the standard library compile only there.
 overlay=$(go run ./internal/testkit/simgo)

@@ -16,13 +16,13 @@ import (
 // dataPackages guard the records. A sample is drawn from them unless others are named.
 var dataPackages = []string{
 	"./internal/storage/...", "./pkg/replication", "./internal/replica/partition/...", "./internal/replica/tiering",
-	"./internal/cluster/tierstore", "./internal/delivery/...", "./internal/transactions", "./internal/coordinator/txn",
+	"./internal/replica/tierstore", "./internal/delivery/...", "./internal/coordinator/transactions", "./internal/coordinator/txn",
 	"./internal/mirror/...", "./internal/cluster/controller",
 }
 
 var (
 	// exempt matches the files of test tools, metrics and assertions.
-	exempt = regexp.MustCompile(`^(test|internal/testkit|internal/torture/simulation)/|(test|/faulty)/|(metrics|invariants|/vfs/(mem\w*|freeze|slow|capped|fail))\.go$`)
+	exempt = regexp.MustCompile(`^(test|internal/testkit|test/simulation)/|(test|/faulty)/|(metrics|invariants|/vfs/(mem\w*|freeze|slow|capped|fail))\.go$`)
 	hunk   = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 )
 

@@ -34,7 +34,7 @@ built() { echo "$work/built/${1//\//_}.test"; }
 # build compiles the tests of a package; -trimpath lets copies share Go's cache.
 build() {
 	local flags=(-ldflags=-w) # nobody debugs them, and the linker is done sooner
-	[ "$1" != ./internal/torture/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
+	[ "$1" != ./test/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
 	[ "$1" != ./test/ageing ] || flags+=(-tags ageing)
 	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$(built "$1")" "$1") >"$work/log" 2>&1
 }
@@ -74,7 +74,7 @@ suite() {
 			is[$1] {print $1; next}
 			{for (i = 2; i <= NF; i++) if (is[$i]) {later = later $1 "\n"; break}}
 			END {printf "%s", later}'
-	echo ./internal/torture/simulation
+	echo ./test/simulation
 }
 
 if [ "${1:-}" = --sane ]; then

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/client/profile"
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 

@@ -42,7 +42,7 @@ func repetitions(n int) int {
 
 // TestLeaderKilled kills the leader of a partition under an idempotent producer,
 // ten times over: every acknowledged number is there once and in order. It
-// prints the longest times without an acknowledgement; TestFailoverTime in internal/torture/simulation
+// prints the longest times without an acknowledgement; TestFailoverTime in test/simulation
 // checks the bounds.
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()

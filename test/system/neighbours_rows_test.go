@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // TestEachResourceHasAScenario reads the scenarios' source, because only the build tag system compiles them.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/client/profile"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 // answers reports whether a port sends anything in return to a plaintext request.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 // disaster is a secured site of two machines that is lost and restored. Only the files in safe

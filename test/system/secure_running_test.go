@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 

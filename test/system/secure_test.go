@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 // TestSecuredFromTheStart follows a cluster that `serve --bootstrap --secure` has made: nodes

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 // securedUnits runs the manual's commands for a secured cluster, and leaves the machines as

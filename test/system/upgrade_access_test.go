@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 // writeAccess creates a user, a client certificate, ACLs and quotas.

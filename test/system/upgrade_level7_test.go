@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // hasLevel7 reports whether the release has signs in the store, switches, recopies, back-off, redrives

@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/delivery/redrive"
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // storedRetries is a share group of jobsLog that has dropped one record, and has back-off and redrives.

@@ -30,7 +30,7 @@ build() {
 		go build -C "$top" -trimpath -ldflags "-X main.buildVersion=$(<build)" -o "$dir/program.new" ./cmd/raftsman
 	else
 		overlay=$(go run -C "$top" ./internal/testkit/simgo)
-		go test -C "$top" -c -trimpath -vet=off ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./internal/torture/simulation
+		go test -C "$top" -c -trimpath -vet=off ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./test/simulation
 	fi
 	mv program.new program
 }

@@ -27,12 +27,12 @@ fi
 # simulate runs the patched copy's simulation until it finds a violation, which it prints.
 simulate() {
 	(cd "$work/tree" && overlay=$(go run ./internal/testkit/simgo) &&
-		go test ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
+		go test ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./test/simulation)
 	mkdir -p "$work/tmp"
 	local operator kind
 	kind=$(sed -nE 's/^Found by the simulation of (switches|crowded).*/\1/p' "$patch")
 	operator=$(grep -c '^Found by the simulation with the operator' "$patch" || true)
-	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator RAFTSMAN_KIND=$kind timeout "$limit" \
+	(cd "$work/tree/test/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator RAFTSMAN_KIND=$kind timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
 	sed -nE 's/^ +run_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/progress"
+	"github.com/raftsman/raftsman/internal/model/progress"
 )
 
 // measured returns, in order, all of a topic's partitions or only those with a commit.

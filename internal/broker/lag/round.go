@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/trend"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/progress"
+	"github.com/raftsman/raftsman/internal/model/progress"
 	"github.com/raftsman/raftsman/internal/raftnet"
-	"github.com/raftsman/raftsman/internal/trend"
 )
 
 // round is one measurement of all groups.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/clusterfile"
-	"github.com/raftsman/raftsman/internal/losses"
 )
 
 type apply struct {

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/clusterfile"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // readDocument reads a file with its passwords. name is what messages call it.

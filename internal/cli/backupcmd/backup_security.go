@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/backup"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/suggest"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 const exportTimeout = 30 * time.Second

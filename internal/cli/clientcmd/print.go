@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/textio"
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // longestName is how many characters of a client's text a table shows.

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/client/profile"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/profile"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // completeTimeout is short: a person waits with a finger on the tab key.

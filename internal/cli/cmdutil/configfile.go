@@ -10,9 +10,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/raftsman/raftsman/internal/base/filekind"
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
-	"github.com/raftsman/raftsman/internal/filekind"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // fileValue is a setting in the configuration file.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/profile"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 // OtherCluster names a command's second cluster. Neither the environment nor the current profile applies to

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 const maxPassword = 1024

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/base/suggest"
 )
 
 // kubernetes sets such variables for each service; one may be named raftsman.

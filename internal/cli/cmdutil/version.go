@@ -3,7 +3,7 @@ package cmdutil
 import (
 	"cmp"
 
-	"github.com/raftsman/raftsman/internal/version"
+	"github.com/raftsman/raftsman/internal/base/version"
 )
 
 // BuildVersion is the version that the linker was given, or empty.

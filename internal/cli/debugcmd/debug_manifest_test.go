@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 func TestManifestOfAMirror(t *testing.T) {

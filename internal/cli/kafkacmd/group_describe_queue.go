@@ -5,9 +5,9 @@ import (
 	"io"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // queueLines adds a share group's totals to the summary.

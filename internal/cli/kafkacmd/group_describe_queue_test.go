@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 func TestQueueLinesSayWhatIsUnknown(t *testing.T) {

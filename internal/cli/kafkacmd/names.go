@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 func hasWildcard(arg string) bool { return strings.ContainsAny(arg, "*?[") }

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/suggest"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // kcatRecord matches a line of kcat -J. Its strings hold a record's bytes, which need not be UTF-8.

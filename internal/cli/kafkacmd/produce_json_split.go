@@ -8,7 +8,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 // jsonSplitter turns lines of JSON into one textio.Line per record. It joins the lines of an indented

@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 const (

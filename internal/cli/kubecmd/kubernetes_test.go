@@ -19,8 +19,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
+	"github.com/raftsman/raftsman/internal/client/profile"
 )
 
 var errDown = errors.New("the cluster is down")

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 // Warnf prints a warning, which does not change the command's result.

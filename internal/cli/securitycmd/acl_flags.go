@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // aclFlags describe ACLs to create, or select some. In a selection, what is left out matches any.

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const maxTokenInput = 256 << 10

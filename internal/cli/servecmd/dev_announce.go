@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/localcluster"
 	"github.com/raftsman/raftsman/internal/schema"

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/etcd/etcdmember"
 )
 
 func TestLastWordsNameTheCause(t *testing.T) {

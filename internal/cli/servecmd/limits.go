@@ -4,7 +4,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/raftsman/raftsman/internal/resources"
+	"github.com/raftsman/raftsman/internal/bootstrap/resources"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

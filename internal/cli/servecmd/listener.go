@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/suggest"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
-	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

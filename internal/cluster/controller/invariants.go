@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raftsman/raftsman/internal/base/invariants"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/invariants"
 )
 
 // checkedPlan is runPlanners with the invariants of checkPlan, and one more: an index changes no plan.

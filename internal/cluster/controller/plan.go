@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/invariants"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/invariants"
-	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Change is a decision of the winner.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // TestRepairsStopAtTheProducersShare: whatever the disks' sizes, a rebuild or decommission takes what fits with a few

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 // clocks finds the nodes whose clocks are off. If no node knows that its own is, it blames none.

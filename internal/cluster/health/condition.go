@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Condition is what a node has measured of itself and its links, and tells its peers each second.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 const resumesDeletions = "retention and compaction may pause until then, and then destroy what the new value or its default does not keep"

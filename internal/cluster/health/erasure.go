@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 // LateErasure describes a write-ahead log that may hold records beyond --wal-max-age.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/units"
 )
 
 // since is the earliest time at which one of the nodes went away, as far as known.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 )
 
 // problems makes one finding for each kind and subject on the nodes' boards, however many nodes report it.

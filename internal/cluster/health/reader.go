@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // Hidden replaces a name that the reader may not describe, and free text that could hold one.

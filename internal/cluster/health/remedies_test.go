@@ -40,7 +40,7 @@ func TestRemediesSayWhatTheyDestroy(t *testing.T) {
 	names, err := filepath.Glob("*.go")
 	expect.NoError(t, err)
 	checked := 0
-	for _, name := range append(names, "../../jobs/table.go") {
+	for _, name := range append(names, "../../base/jobs/table.go") {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/jobs"
-	"github.com/raftsman/raftsman/internal/units"
 )
 
 // now is the time in all scripts.

@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 

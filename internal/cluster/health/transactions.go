@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 // OpenTransaction is the oldest one in the partitions that a node leads.

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
 // A request that would add to the groups' memory needs room in Config.Budget. One that adds

@@ -1,6 +1,6 @@
 package group
 
-import "github.com/raftsman/raftsman/internal/budget"
+import "github.com/raftsman/raftsman/internal/limits/budget"
 
 // Estimated bytes of memory, without strings, and with the entries in the maps that hold them.
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
 func newBudget(size int64) *budget.Budget {

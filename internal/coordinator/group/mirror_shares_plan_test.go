@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // A partition refuses a reset while letters wait, so the start offset would stop following.

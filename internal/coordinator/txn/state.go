@@ -1,5 +1,5 @@
 // Package txn has the state of a transactional id and its transitions, as pure functions.
-// internal/transactions runs them on the log.
+// internal/coordinator/transactions runs them on the log.
 //
 //	           add                 commit                   markers written
 //	Empty ─────────────► Ongoing ─────────► PrepareCommit ─────────────────► CompleteCommit

@@ -6,11 +6,11 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/delivery"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
-	"github.com/raftsman/raftsman/internal/replica/replicatest"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
+	"github.com/raftsman/raftsman/internal/testkit/replicatest"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 

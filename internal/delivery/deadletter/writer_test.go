@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
-	"github.com/raftsman/raftsman/internal/replica/replicatest"
+	"github.com/raftsman/raftsman/internal/testkit/replicatest"
 )
 
 func TestPeersConfirmOnlyStoredLetters(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // queueOf has stored jobs, with one list for each partition of the dead-letter topic. All below 100 are done.

@@ -16,14 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/quota"
 )
 
 // An action that any node serves goes through this node's Kafka server as the viewer, so that the

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 var errNoClientList = unknownError{errors.New("this node does not list clients")}

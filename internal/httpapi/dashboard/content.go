@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 var errNoRegistry = errors.New("the cluster's schema registry is empty; for an external one, start the node with --schema-registry")

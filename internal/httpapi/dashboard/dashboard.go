@@ -14,18 +14,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/auth/quota"
-	"github.com/raftsman/raftsman/internal/clientlist"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/trend"
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/cluster/clientlist"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/schema"
-	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/guard"
+	"github.com/raftsman/raftsman/internal/security/quota"
 )
 
 // Options of a Dashboard. Node, Look and Winners are required.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/units"
+	"github.com/raftsman/raftsman/internal/base/units"
 )
 
 type operandKind int

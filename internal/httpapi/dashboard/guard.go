@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/security/guard"
 )
 
 // guard lets the page of this node ask, and programs, but no page from elsewhere:

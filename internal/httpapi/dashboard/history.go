@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 // Each node keeps its own figures of the last quarter of an hour, and fewer of the last hour, so that

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/base/trend"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/base/dial"
 )
 
 func testKafka() *kafkaSide {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // The page makes every step of a login with a POST of JSON, which no other site can forge. It also

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/progress"
-	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/base/trend"
+	"github.com/raftsman/raftsman/internal/model/progress"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // LagPoint is a group's lag at one time.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/quota"
 )
 
 // The console reads and writes records with the node's own client, which has no quotas. So it

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // Session is what the page knows of its viewer.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // recordCounts are the numbers of offsets that topics hold. A topic whose count is not known is missing.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/base/trend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/trend"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
-	"github.com/raftsman/raftsman/internal/trend"
 )
 
 func TestTrafficAddsUpNodes(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // Header has the address of the client for which a gateway or node sends a request, a space, and the client's software.

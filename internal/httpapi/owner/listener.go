@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // A port has a newcomer for every newcomerShare connections, and at least minNewcomers.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // A Request is one HTTP request as a holder of pools.

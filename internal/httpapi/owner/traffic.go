@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // A client has stalled when it has kept the server waiting: for readGrace for a request or the next bodyStep bytes of

@@ -15,13 +15,13 @@ import (
 	"connectrpc.com/grpchealth"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
-	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/guard"
+	"github.com/raftsman/raftsman/internal/security/tlsnet"
 )
 
 const (

@@ -17,15 +17,15 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/tracing"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/tracing"
+	"github.com/raftsman/raftsman/internal/limits/fair"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/auth"
+	"github.com/raftsman/raftsman/internal/security/pki"
 )
 
 const (

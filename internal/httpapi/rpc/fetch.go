@@ -11,8 +11,8 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 
-	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 const (

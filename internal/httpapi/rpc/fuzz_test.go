@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // lonely is a node whose Kafka server takes no connection and that knows one topic,

@@ -15,8 +15,8 @@ import (
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // maxIdle connections to the own Kafka server are kept, each for maxIdleTime.

@@ -3,8 +3,8 @@ package rpc
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // share is what one goroutine of a reading holds of the memory for records that are fetched, decoded, encoded and

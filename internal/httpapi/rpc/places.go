@@ -10,8 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/raftsman/raftsman/internal/fair"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // places bound the requests that are under way.

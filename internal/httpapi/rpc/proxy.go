@@ -25,14 +25,14 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/fair"
-	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/security/access"
+	"github.com/raftsman/raftsman/internal/security/guard"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	procedure "github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // Every procedure is authorized by its rule before its handler runs. The handler may then use

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/fair"
+	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // A node's answer is counted in the server's pool of responses, in the name of the client that it is for.

@@ -3,8 +3,8 @@ package acls
 import (
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // adoptable selects the local ACLs that become the mirror's before topics arrive. It returns nil for none.

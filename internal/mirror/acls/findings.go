@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // maxFindings bounds the findings of one code and severity.

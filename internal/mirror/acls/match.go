@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 const everyone = auth.UserPrefix + auth.Wildcard

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // maxNarrowed bounds by how many ACLs a mirror exceeds its source. New grants leave half of it to restrictions.

@@ -3,7 +3,7 @@ package copier
 import (
 	"errors"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // fetched is the usable part of a partition's response.

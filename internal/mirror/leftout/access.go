@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 func (c Comparison) access(l *list) {

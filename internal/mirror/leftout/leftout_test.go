@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/census"
+	"github.com/raftsman/raftsman/internal/client/census"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 func TestUnderscoreTopicsWaitForTheirLevel(t *testing.T) {

@@ -20,9 +20,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/mirror/acls"
 	"github.com/raftsman/raftsman/internal/mirror/report"
-	"github.com/raftsman/raftsman/internal/units"
 )
 
 // briefSeconds is a delay that producers can wait out within a usual delivery timeout.

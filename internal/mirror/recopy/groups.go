@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Group is a consumer group that was moved back to Partition.From.

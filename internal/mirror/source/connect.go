@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/client/profile"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 

@@ -28,7 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/security/pki"
 	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
-	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const minPause, maxPause, groupsWithin = 50 * time.Millisecond, time.Second, 5 * time.Second

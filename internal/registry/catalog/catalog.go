@@ -29,7 +29,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/lru"
+	"github.com/raftsman/raftsman/internal/base/lru"
 )
 
 const (

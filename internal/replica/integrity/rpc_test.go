@@ -3,7 +3,7 @@ package integrity
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/replica/replicatest"
+	"github.com/raftsman/raftsman/internal/testkit/replicatest"
 )
 
 // TestLetGoIsBelowTheStart: another node may go on without a segment only when not one of

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // How long a node may lack a change that a peer has. With etcd, it is probably just busy.

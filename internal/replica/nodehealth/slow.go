@@ -11,11 +11,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/base/metricset"
+	"github.com/raftsman/raftsman/internal/base/watchdog"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/metricset"
-	"github.com/raftsman/raftsman/internal/watchdog"
 )
 
 // A disk that is merely slow answers, and makes every partition that its node

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/watchdog"
+	"github.com/raftsman/raftsman/internal/base/watchdog"
 )
 
 // A disk that hangs: the write-ahead log notices by an fsync that lasts

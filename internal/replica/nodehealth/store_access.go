@@ -3,8 +3,8 @@ package nodehealth
 import (
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // storeFailures are the problems that put a node's access to the store in doubt.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 )
 

@@ -3,7 +3,7 @@ package partition
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/invariants"
+	"github.com/raftsman/raftsman/internal/base/invariants"
 )
 
 // outcome is the result of applying one command.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // MirrorState is the replicated progress of a mirrored partition. The partition's next offset is

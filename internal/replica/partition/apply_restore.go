@@ -3,7 +3,7 @@ package partition
 import (
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 func (p *Partition) applyRefillBegin(e entry) (*outcome, error) {

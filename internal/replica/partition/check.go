@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // RecordsError lists the records for which a batch was refused (KIP-467).

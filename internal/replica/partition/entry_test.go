@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 func TestEntriesAreDescribed(t *testing.T) {

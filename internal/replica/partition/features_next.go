@@ -2,7 +2,7 @@
 
 package partition
 
-import "github.com/raftsman/raftsman/internal/featurelevel"
+import "github.com/raftsman/raftsman/internal/model/featurelevel"
 
 // kindNote (feature level) changes no state. Upgrade tests use it as a kind that older programs
 // do not know.

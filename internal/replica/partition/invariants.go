@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/invariants"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/base/invariants"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // The checks in this file run only if invariants.Enabled. Their callers hold applyMu.

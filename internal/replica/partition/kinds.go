@@ -1,6 +1,6 @@
 package partition
 
-import "github.com/raftsman/raftsman/internal/featurelevel"
+import "github.com/raftsman/raftsman/internal/model/featurelevel"
 
 // A kind says what a command does. Its number is stored in raft entries.
 type kind uint8

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 

@@ -3,8 +3,8 @@ package partition
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/metricset"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/base/metricset"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Metrics count the writes that a node commits as a leader. They are updated per item, not per record.

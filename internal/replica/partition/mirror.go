@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Errors of mirrored partitions.

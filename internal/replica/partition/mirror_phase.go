@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // MirrorPhase is the cluster's decision about a mirrored topic. It is 0 for other topics.

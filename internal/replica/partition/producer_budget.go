@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 const (

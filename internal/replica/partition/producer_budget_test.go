@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 

@@ -3,7 +3,7 @@ package partition
 import (
 	"time"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 )
 

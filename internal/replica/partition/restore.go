@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Errors of a restore from a backup, which routes and stored formats call a refill.

@@ -1,8 +1,8 @@
 package partition
 
 import (
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // noDroppedGrowth leaves room in a raft group for the redrive of the dropped jobs.

@@ -1,9 +1,9 @@
 package partition
 
 import (
-	"github.com/raftsman/raftsman/internal/budget"
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // noRedriveGrowth leaves room in a raft group for new share groups and for deliveries.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )

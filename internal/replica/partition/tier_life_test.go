@@ -5,9 +5,9 @@ import (
 	"io"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/record/recordtest"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"

@@ -3,7 +3,7 @@ package partition
 import (
 	"math"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // stamp sets the batches' timestamps to the leader's time, if the topic uses LogAppendTime. It changes

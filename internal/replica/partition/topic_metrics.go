@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/trend"
+	"github.com/raftsman/raftsman/internal/base/trend"
 )
 
 // OtherTopics is the label for topics without counters of their own. It is not a valid topic name.

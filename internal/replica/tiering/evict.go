@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 

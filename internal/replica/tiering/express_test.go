@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/aws/smithy-go/logging"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/pki/publicca"
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/base/textio"
+	"github.com/raftsman/raftsman/internal/security/pki"
+	"github.com/raftsman/raftsman/internal/security/publicca"
 )
 
 // issuerTimeout ends a request for credentials, such as one to STS.

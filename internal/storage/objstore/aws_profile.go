@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/config"
 
-	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 var keyWithoutEquals = regexp.MustCompile(`(?mi)^[ \t]*aws_(access_key_id|secret_access_key)[ \t]+[^=:\s]`)

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // A service is a store that is read over HTTP.

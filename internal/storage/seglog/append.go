@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Append adds one complete, valid batch with the given base offset, which is

@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // CompactRequest says what a compaction does. But for Memory and Wait, which may

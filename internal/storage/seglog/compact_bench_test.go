@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"syscall"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/model/record/recordtest"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 

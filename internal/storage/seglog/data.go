@@ -3,7 +3,7 @@ package seglog
 import (
 	"sync/atomic"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Data is what Read returns: whole, consecutive batches, as slices of memory

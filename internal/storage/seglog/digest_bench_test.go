@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/model/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

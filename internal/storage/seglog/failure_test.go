@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testdisk"

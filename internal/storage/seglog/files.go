@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"sync/atomic"
 
-	"github.com/raftsman/raftsman/internal/lru"
+	"github.com/raftsman/raftsman/internal/base/lru"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 

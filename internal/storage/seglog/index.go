@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // indexEntry says where a batch begins, and what time it is before it.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sort"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 var errOutdated = errors.New("segment became obsolete")

@@ -7,7 +7,7 @@ import (
 	"math"
 	"sort"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 const minEpoch = math.MinInt32

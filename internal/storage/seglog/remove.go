@@ -3,7 +3,7 @@ package seglog
 import (
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 )
 
 // removeFile removes a file of an obsolete segment. The node retries after a failure.

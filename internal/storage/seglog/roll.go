@@ -3,7 +3,7 @@ package seglog
 import (
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Roll seals the active segment if it is the one that begins at base: the next

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // ValuesRequest asks for a digest of the last value of each key in [From, To).

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/lru"
+	"github.com/raftsman/raftsman/internal/base/lru"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 	"github.com/raftsman/raftsman/internal/storage/iosched"
 	"github.com/raftsman/raftsman/internal/storage/vfs"

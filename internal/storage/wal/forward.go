@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/base/jobs"
 )
 
 // copyForward copies what is live in the oldest file to the head, when that is

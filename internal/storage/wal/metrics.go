@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/base/metricset"
 )
 
 type metrics struct {

@@ -15,7 +15,7 @@ const module = "github.com/raftsman/raftsman/"
 
 // layers, from the top: a package may import only those in the layers below its own.
 var layers = [][]string{
-	{"cmd/raftsman", "internal/torture/simulation"},
+	{"cmd/raftsman", "test/simulation"},
 	{"internal/cli"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
 	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd", "internal/cli/clientcmd", "internal/cli/schemacmd", "internal/cli/profilecmd", "internal/cli/kubecmd", "internal/cli/mirrorcmd", "internal/cli/applycmd"},
@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"internal/cli/output", "internal/torture/operator"},
 	{"internal/testkit/testcluster", "internal/torture", "pkg/raftsmantest"},
 	{"internal/torture/picture", "internal/localcluster"},
-	{"internal/torture/check", "internal/cluster/localetcd"},
+	{"internal/torture/check", "internal/etcd/localetcd"},
 	{"internal/torture/history"},
 	{"pkg/node"},
 	{"internal/admin", "internal/clusterfile", "internal/registry"},
@@ -33,27 +33,27 @@ var layers = [][]string{
 	{"internal/mirror/copier", "internal/mirror/offsets", "internal/mirror/acls", "internal/mirror/leftout"},
 	{"internal/mirror/source"},
 	{"internal/broker", "internal/broker/lag", "internal/delivery/deadletter"},
-	{"internal/replica/replicatest", "internal/transactions"},
+	{"internal/testkit/replicatest", "internal/coordinator/transactions"},
 	{"internal/testkit/fixture", "internal/testkit/testminio"},
-	{"internal/coordinator", "internal/cluster/tierstore", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
-	{"internal/replica", "internal/replica/tiering", "internal/cluster/registration", "internal/cluster/clustertime", "internal/cluster/shareddir"},
-	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers"},
+	{"internal/coordinator", "internal/replica/tierstore", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
+	{"internal/replica", "internal/replica/tiering", "internal/bootstrap/registration", "internal/cluster/clustertime", "internal/bootstrap/shareddir"},
+	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/bootstrap/join", "internal/cluster/peers"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
-	{"internal/cluster/seed", "internal/clientlist", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
-	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
-	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group"},
-	{"internal/losses", "internal/kafka/hostlimit", "internal/census"},
-	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
+	{"internal/bootstrap/seed", "internal/cluster/clientlist", "internal/mirror/switchover", "internal/mirror/recopy", "internal/delivery", "internal/delivery/redrive"},
+	{"internal/cluster/health", "internal/etcd/etcdmember", "internal/bootstrap/datadir", "internal/bootstrap/enroll"},
+	{"internal/replica/partition", "internal/cluster", "internal/etcd/etcdclient", "internal/coordinator/group"},
+	{"internal/client/losses", "internal/model/hostlimit", "internal/client/census"},
+	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/model/config", "internal/bootstrap/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers", "internal/replica/partition/remote", "internal/storage/objstore"},
-	{"internal/storage/lineage", "internal/httpapi/owner", "internal/auth/access", "internal/registry/catalog"},
-	{"internal/pki/tlsnet", "internal/auth/oauth", "internal/profile", "internal/schema"},
-	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
-	{"internal/testkit/simtest", "internal/testkit/testdisk", "internal/testkit/harness", "internal/testkit/testazurite", "internal/storage/identity", "internal/storage/diskspace", "internal/storage/iosched", "internal/resources", "internal/httpapi/adminclient"},
-	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/simgo", "internal/testkit/simnet", "internal/testkit/freeport", "internal/testkit/child", "internal/testkit/testseed", "internal/testkit/testwait", "internal/kafka/clientutil", "internal/httpapi/guard"},
-	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue", "internal/filekind"},
-	{"internal/progress", "internal/textio", "internal/mirror/report"},
-	{"internal/record", "internal/record/recordtest", "internal/lru", "internal/invariants", "internal/replica/partition/share", "internal/pki/publicca", "internal/suggest", "internal/units", "internal/metricset", "internal/budget", "internal/testkit/testregistry", "internal/testkit/expect", "internal/testkit/testkafka", "internal/testkit/testdns", "internal/testkit/testidp"},
-	{"internal/fair", "internal/jobs", "internal/trend", "internal/version", "internal/testkit/roundtrip", "internal/testkit/inventory"},
+	{"internal/storage/lineage", "internal/httpapi/owner", "internal/security/access", "internal/registry/catalog"},
+	{"internal/security/tlsnet", "internal/security/oauth", "internal/client/profile", "internal/schema"},
+	{"internal/security/pki", "internal/security/sasl", "internal/security/quota"},
+	{"internal/testkit/simtest", "internal/testkit/testdisk", "internal/testkit/harness", "internal/testkit/testazurite", "internal/storage/identity", "internal/storage/diskspace", "internal/storage/iosched", "internal/bootstrap/resources", "internal/client/adminclient"},
+	{"internal/storage/vfs", "internal/model/featurelevel", "internal/base/tracing", "internal/testkit/simgo", "internal/testkit/simnet", "internal/testkit/freeport", "internal/testkit/child", "internal/testkit/testseed", "internal/testkit/testwait", "internal/client/clientutil", "internal/security/guard"},
+	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/security/auth", "internal/security/audit", "internal/base/dial", "internal/base/pace", "internal/base/watchdog", "internal/base/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue", "internal/base/filekind"},
+	{"internal/model/progress", "internal/base/textio", "internal/mirror/report"},
+	{"internal/model/record", "internal/model/record/recordtest", "internal/base/lru", "internal/base/invariants", "internal/model/share", "internal/security/publicca", "internal/base/suggest", "internal/base/units", "internal/base/metricset", "internal/limits/budget", "internal/testkit/testregistry", "internal/testkit/expect", "internal/testkit/testkafka", "internal/testkit/testdns", "internal/testkit/testidp"},
+	{"internal/limits/fair", "internal/base/jobs", "internal/base/trend", "internal/base/version", "internal/testkit/roundtrip", "internal/testkit/inventory"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.
@@ -86,7 +86,7 @@ func TestSegmentImporters(t *testing.T) {
 	for path, imports := range packages(t) {
 		within := func(dir string) bool { return strings.HasPrefix(path+"/", module+dir+"/") }
 		if slices.Contains(imports, module+"internal/storage/seglog") && !slices.ContainsFunc(allowed, within) {
-			t.Errorf("%s imports storage/seglog; the batch format is in internal/record", path)
+			t.Errorf("%s imports storage/seglog; the batch format is in internal/model/record", path)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-// The times of failovers under lasting faults are checked in internal/torture/simulation.
+// The times of failovers under lasting faults are checked in test/simulation.
 
 func sizeOfDir(t *testing.T, dir string) (bytes int64) {
 	t.Helper()

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/security/oauth"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	sharestate "github.com/raftsman/raftsman/internal/replica/partition/share"
+	sharestate "github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )

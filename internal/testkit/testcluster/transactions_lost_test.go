@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/coordinator/transactions"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
-	"github.com/raftsman/raftsman/internal/transactions"
 )
 
 // TestLostTransactionIsAborted recovers the coordinator's log as empty. Two transactions then outlast

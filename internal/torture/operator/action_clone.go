@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // startClone runs a copy of the cluster on the same store, and gives up a topic's records there. The

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 

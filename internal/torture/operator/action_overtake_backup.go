@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // overtakeBackup shortens a topic's retention during a slow backup. The backup must have every record that

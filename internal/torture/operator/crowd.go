@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 

@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/base/exitcode"
 )
 
 const withLetters = "errors.deadletterqueue.topic.name=" + letterTopic + " errors.deadletterqueue.copy.record.enable=true"

@@ -5,7 +5,7 @@ import { asOf, nodeLink } from "./parts.js";
 import { action, ask, go, heading, post, select } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 
-// The types are those of internal/clientlist.
+// The types are those of internal/cluster/clientlist.
 
 /**
  * @typedef {{resource: string, unit: string, amount: number, share: number}} Holding

@@ -2,7 +2,7 @@ import { h, badge, count, put, seconds } from "./dom.js";
 import { chartCard } from "./chart-card.js";
 import { asOf, cutNote, facts } from "./parts.js";
 
-// How a group or a queue is doing: see internal/progress.
+// How a group or a queue is doing: see internal/model/progress.
 
 /** @typedef {{verdict: string, reason?: string, warning?: string, lag_seconds: number, topic?: string, partition?: number, member?: string}} Progress */
 /** @typedef {{topic: string, partition: number, lag: ?number}} Position */

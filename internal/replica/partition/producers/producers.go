@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // Errors of State.Check.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // A batch in the middle of the sequence of a producer that the partition does not know

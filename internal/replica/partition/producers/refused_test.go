@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 func TestProducerResumesAtItsLowestRefusedBatch(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // withSegments returns a State after n uploads, each of a million offsets.

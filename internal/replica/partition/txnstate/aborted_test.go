@@ -3,7 +3,7 @@ package txnstate
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 func TestAbortIndexIsBounded(t *testing.T) {

@@ -1,0 +1,112 @@
+package clientutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/raftsman/raftsman/internal/base/units"
+)
+
+// Where is a place in each partition of a topic.
+type Where struct {
+	Kind   whereKind
+	Offset int64 // ToOffset; ToTail: how many offsets before the end
+	Millis int64 // ToTime
+}
+
+type whereKind int
+
+// The kinds of Where.
+const (
+	ToEarliest whereKind = iota
+	ToLatest
+	ToOffset
+	ToTail
+	ToTime
+)
+
+// WhereHelp says what ParseWhere takes.
+const WhereHelp = "start, end, an offset, -N for the last N offsets of each partition, or @TIME: @2026-11-21T08:00:00Z, @2026-11-21, @-15m, @-7d, @MILLISECONDS"
+
+// ParseWhere reads the value of a flag; now is what @-15m counts from.
+func ParseWhere(flag, text string, now time.Time) (Where, error) {
+	switch text {
+	case "start", "beginning", "earliest":
+		return Where{Kind: ToEarliest}, nil
+	case "end", "latest":
+		return Where{Kind: ToLatest}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return Where{Kind: ToOffset, Offset: n}, nil
+	} else if err == nil && n > -1<<62 {
+		return Where{Kind: ToTail, Offset: -n}, nil
+	}
+	at, marked := strings.CutPrefix(text, "@")
+	if t, ok := units.ParseTime(at, now); ok && (marked || strings.Contains(at, ":")) && t.UnixMilli() >= 0 {
+		return Where{Kind: ToTime, Millis: t.UnixMilli()}, nil
+	}
+	return Where{}, fmt.Errorf("%s %q: it must be %s", flag, text, WhereHelp)
+}
+
+// Limits are where the partitions begin and end, and where a time is.
+type Limits struct{ Starts, Ends, Times kadm.ListedOffsets }
+
+// LimitsOf asks for the limits of topics that exist.
+func LimitsOf(ctx context.Context, adm *kadm.Client, to Where, topics []string) (b Limits, err error) {
+	if b.Starts, err = adm.ListStartOffsets(ctx, topics...); err == nil {
+		b.Ends, err = adm.ListEndOffsets(ctx, topics...)
+	}
+	if err == nil && to.Kind == ToTime {
+		b.Times, err = adm.ListOffsetsAfterMilli(ctx, to.Millis, topics...)
+	}
+	if err != nil {
+		return b, fmt.Errorf("get the offsets of %s: %w", strings.Join(topics, ", "), err)
+	}
+	return b, nil
+}
+
+// Place is the new offset of a partition.
+func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
+	start, end := Offset(b.Starts, topic, partition), Offset(b.Ends, topic, partition)
+	if start == nil || end == nil {
+		reason := errors.Join(listError(b.Starts, topic, partition), listError(b.Ends, topic, partition))
+		return 0, fmt.Errorf("get the offsets of partition %d of topic %q: %w", partition, topic, reason)
+	}
+	switch to.Kind {
+	case ToEarliest:
+		return *start, nil
+	case ToOffset:
+		return min(max(to.Offset, *start), *end), nil
+	case ToTail:
+		return max(*end-to.Offset, *start), nil
+	case ToTime:
+		o, ok := b.Times.Lookup(topic, partition)
+		if !ok || o.Err != nil {
+			return 0, fmt.Errorf("get the time in partition %d of topic %q: %w", partition, topic, listError(b.Times, topic, partition))
+		}
+		if o.Offset >= 0 {
+			return o.Offset, nil
+		}
+	}
+	return *end, nil // latest, or no record is that late
+}
+
+// Beyond says that no record of a partition is as late as the time yet.
+func (b Limits) Beyond(topic string, partition int32) bool {
+	o, ok := b.Times.Lookup(topic, partition)
+	return ok && o.Err == nil && o.Timestamp < 0 // kadm substitutes the end offset, which has no timestamp
+}
+
+// listError says why there is no offset.
+func listError(listed kadm.ListedOffsets, topic string, partition int32) error {
+	if o, ok := listed.Lookup(topic, partition); ok {
+		return o.Err
+	}
+	return errNoAnswer
+}
