@@ -22,7 +22,7 @@ var dataPackages = []string{
 
 var (
 	// exempt matches the files of test tools, metrics and assertions.
-	exempt = regexp.MustCompile(`^(test|internal/testkit|test/simulation)/|(test|/faulty)/|(metrics|invariants|/vfs/(mem\w*|freeze|slow|capped|fail))\.go$`)
+	exempt = regexp.MustCompile(`^(test|internal/testkit)/|(test|/faulty)/|(metrics|invariants|/vfs/(mem\w*|freeze|slow|capped|fail))\.go$`)
 	hunk   = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 )
 
