@@ -9,7 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
@@ -57,7 +57,7 @@ func (r restorer) find(topic string, index int32) (s httpapi.RefillState, p *par
 
 // act changes a partition that this node leads.
 func (r restorer) act(ctx context.Context, topic string, index int32, do func(p *partition.Partition) error) (httpapi.RefillState, error) {
-	if kafka.InternalTopic(topic) {
+	if backend.InternalTopic(topic) {
 		return httpapi.RefillState{}, httpapi.Refuse(httpapi.Invalid, fmt.Errorf("%s is restored by committing the groups' offsets", topic))
 	}
 	s, p, err := r.find(topic, index)

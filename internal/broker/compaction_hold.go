@@ -14,7 +14,7 @@ import (
 // confirmAtOnce bounds the partitions whose followers are asked at a time.
 const confirmAtOnce = 256
 
-// HoldCompaction implements kafka.Transactions.
+// HoldCompaction implements backend.Transactions.
 func (b *Broker) HoldCompaction(ctx context.Context, h txn.CompactionHold) (led []txn.Leadership) {
 	var mu sync.Mutex
 	var confirming errgroup.Group

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
@@ -20,14 +20,14 @@ func (b *Broker) configs(v *cluster.View) config.Brokers {
 	return b.Replicas.Configs(v)
 }
 
-// Defaults implements kafka.Administration.
-func (b *Broker) Defaults() kafka.Defaults {
+// Defaults implements backend.Administration.
+func (b *Broker) Defaults() backend.Defaults {
 	brokers := b.configs(b.Store.View())
 	value := func(name string) config.Entry {
 		e, _ := brokers.Broker(name)
 		return e
 	}
-	d := kafka.Defaults{
+	d := backend.Defaults{
 		AutoCreate: config.Bool(value("auto.create.topics.enable").Value),
 		Partitions: int32(config.Number(value("num.partitions").Value)),
 	}
@@ -55,17 +55,17 @@ func (b *Broker) topicEntries(v *cluster.View, t cluster.Topic) []config.Entry {
 	return entries
 }
 
-// DescribeConfigs implements kafka.Administration.
-func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error) {
+// DescribeConfigs implements backend.Administration.
+func (b *Broker) DescribeConfigs(r backend.ConfigResource) ([]config.Entry, error) {
 	v := b.Store.View()
-	if r.Type == kafka.ConfigTopic {
+	if r.Type == backend.ConfigTopic {
 		t, ok := v.Topics.Lookup(r.Name)
 		if !ok {
 			return nil, kerr.UnknownTopicOrPartition
 		}
 		return b.topicEntries(v, t), nil
 	}
-	if r.Type == kafka.ConfigGroup {
+	if r.Type == backend.ConfigGroup {
 		return b.groupEntries(v, r.Name), nil
 	}
 	if r.Name == "" {
@@ -122,8 +122,8 @@ func (b *Broker) facts(v *cluster.View) map[string]string {
 	return facts
 }
 
-// AlterConfigs implements kafka.Administration.
-func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange, validateOnly bool) []error {
+// AlterConfigs implements backend.Administration.
+func (b *Broker) AlterConfigs(ctx context.Context, changes []backend.ConfigChange, validateOnly bool) []error {
 	errs := make([]error, len(changes))
 	var names []cluster.TopicName
 	var at []int
@@ -136,13 +136,13 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 			errs[i] = check.decide(ctx, c, check.ofFactor(c))
 		case is:
 			errs[i] = err
-		case c.Resource.Type != kafka.ConfigTopic && c.SetsShares() && b.Store.View().Level.Level < featurelevel.ShareGroups:
-			errs[i] = kafka.Errorf(kerr.UnsupportedVersion, "the configurations of share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
-		case c.Resource.Type == kafka.ConfigGroup && c.SetsBackoff() && b.Store.View().Level.Level < featurelevel.Queues:
-			errs[i] = kafka.Errorf(kerr.InvalidConfig, "the back-off of share groups needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Queues)
-		case c.Resource.Type == kafka.ConfigGroup:
+		case c.Resource.Type != backend.ConfigTopic && c.SetsShares() && b.Store.View().Level.Level < featurelevel.ShareGroups:
+			errs[i] = backend.Errorf(kerr.UnsupportedVersion, "the configurations of share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
+		case c.Resource.Type == backend.ConfigGroup && c.SetsBackoff() && b.Store.View().Level.Level < featurelevel.Queues:
+			errs[i] = backend.Errorf(kerr.InvalidConfig, "the back-off of share groups needs feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Queues)
+		case c.Resource.Type == backend.ConfigGroup:
 			errs[i] = b.alterGroup(ctx, c, check, validateOnly)
-		case c.Resource.Type != kafka.ConfigTopic:
+		case c.Resource.Type != backend.ConfigTopic:
 			errs[i] = b.alterBroker(ctx, c, check, validateOnly)
 		case validateOnly:
 			errs[i] = b.checkTopicChange(ctx, c, tiering, check)
@@ -164,7 +164,7 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 }
 
 // checkTopicChange says whether a topic could be altered so.
-func (b *Broker) checkTopicChange(ctx context.Context, c kafka.ConfigChange, tiering tieringRules, check lossCheck) error {
+func (b *Broker) checkTopicChange(ctx context.Context, c backend.ConfigChange, tiering tieringRules, check lossCheck) error {
 	t, ok := b.Store.View().Topics.Lookup(c.Resource.Name)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
@@ -173,7 +173,7 @@ func (b *Broker) checkTopicChange(ctx context.Context, c kafka.ConfigChange, tie
 }
 
 // alterTopicUnlessLost is alterTopic with the decision about what the change loses.
-func (b *Broker) alterTopicUnlessLost(ctx context.Context, t *cluster.Topic, c kafka.ConfigChange, tiering tieringRules, check lossCheck) error {
+func (b *Broker) alterTopicUnlessLost(ctx context.Context, t *cluster.Topic, c backend.ConfigChange, tiering tieringRules, check lossCheck) error {
 	before := *t
 	if err := b.alterTopic(t, c, tiering); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (b *Broker) alterTopicUnlessLost(ctx context.Context, t *cluster.Topic, c k
 }
 
 // alterTopic changes a topic's configuration, which is a copy.
-func (b *Broker) alterTopic(t *cluster.Topic, c kafka.ConfigChange, tiering tieringRules) error {
+func (b *Broker) alterTopic(t *cluster.Topic, c backend.ConfigChange, tiering tieringRules) error {
 	next, err := b.configs(b.Store.View()).AlterTopic(t.Config, c.Change)
 	if err == nil {
 		err = keepMirrored(b.Store.View(), *t, c.Replace, next)
@@ -200,9 +200,9 @@ func (b *Broker) alterTopic(t *cluster.Topic, c kafka.ConfigChange, tiering tier
 }
 
 // alterBroker changes what is set for this node, or for all of them.
-func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, check lossCheck, validateOnly bool) error {
+func (b *Broker) alterBroker(ctx context.Context, c backend.ConfigChange, check lossCheck, validateOnly bool) error {
 	if fixed := c.ReadOnly(); len(fixed) > 0 {
-		return kafka.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(fixed, ", "))
+		return backend.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(fixed, ", "))
 	}
 	v := b.Store.View()
 	if err := c.CheckLevel(v.Level.Level); err != nil {
@@ -256,7 +256,7 @@ func (b *Broker) forgetDefaults(ctx context.Context, topics []cluster.TopicName)
 // alterBrokerError is alterError with the code that Kafka has for a broker's invalid value.
 func (b *Broker) alterBrokerError(err error) error {
 	if bad, ok := errors.AsType[config.Invalid](err); ok {
-		return kafka.Errorf(kerr.InvalidRequest, "%s", bad)
+		return backend.Errorf(kerr.InvalidRequest, "%s", bad)
 	}
 	return b.alterError(err)
 }
@@ -268,9 +268,9 @@ func (b *Broker) alterError(err error) error {
 		return configError(bad)
 	}
 	if refusal, ok := errors.AsType[losses.Refusal](err); ok {
-		return kafka.Errorf(kerr.PolicyViolation, "%s", refusal.Error())
+		return backend.Errorf(kerr.PolicyViolation, "%s", refusal.Error())
 	}
 	return b.clusterError(err)
 }
 
-func configError(err error) error { return kafka.Errorf(kerr.InvalidConfig, "%s", err.Error()) }
+func configError(err error) error { return backend.Errorf(kerr.InvalidConfig, "%s", err.Error()) }

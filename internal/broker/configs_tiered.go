@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -53,7 +53,7 @@ func (r tieringRules) apply(name string, t cluster.Topic, next map[string]string
 	brokers := r.b.configs(v)
 	switch {
 	case config.Tiered(next) && !config.Tiered(t.Config):
-		if kafka.InternalTopic(name) {
+		if backend.InternalTopic(name) {
 			return config.Invalid("The internal topic " + name + " cannot be tiered")
 		}
 		if err := r.available(); err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 )
@@ -40,7 +40,7 @@ func (g *configuredGroups) admit(by budget.Creator, configured int) error {
 		return nil
 	}
 	g.refusals.Add(1)
-	return kafka.Errorf(kerr.PolicyViolation, "%d groups have configurations, and the limit is %d: delete those of unused groups; raftsman client list shows who creates them",
+	return backend.Errorf(kerr.PolicyViolation, "%d groups have configurations, and the limit is %d: delete those of unused groups; raftsman client list shows who creates them",
 		configured, cluster.MaxConfiguredGroups)
 }
 

@@ -8,11 +8,11 @@ import (
 	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-// DeleteTopics implements kafka.Administration.
-func (b *Broker) DeleteTopics(ctx context.Context, topics []kafka.TopicInfo, validateOnly bool) []error {
+// DeleteTopics implements backend.Administration.
+func (b *Broker) DeleteTopics(ctx context.Context, topics []backend.TopicInfo, validateOnly bool) []error {
 	if err := b.Store.View().CheckDeletionEnabled(b.Self); err != nil { // the store checks the cluster's setting
 		return slices.Repeat([]error{b.clusterError(err)}, len(topics))
 	}
@@ -28,7 +28,7 @@ func (b *Broker) DeleteTopics(ctx context.Context, topics []kafka.TopicInfo, val
 	return b.clusterErrors(errs)
 }
 
-// CheckDeletionEnabled implements kafka.Administration.
+// CheckDeletionEnabled implements backend.Administration.
 func (b *Broker) CheckDeletionEnabled() error {
 	v := b.Store.View()
 	return b.clusterError(cmp.Or(v.CheckDeletionEnabled(b.Self), v.CheckDeletionEnabled(0)))
@@ -37,7 +37,7 @@ func (b *Broker) CheckDeletionEnabled() error {
 // protectionWait is how long a trim waits for etcd. After that the view decides, because trims work without etcd.
 const protectionWait = time.Second
 
-// CheckProtection implements kafka.Administration.
+// CheckProtection implements backend.Administration.
 func (b *Broker) CheckProtection(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, protectionWait)
 	defer cancel()

@@ -1,3 +1,3 @@
-// Package broker is what Kafka clients can ask of a node. Its Broker implements kafka.Backend on the
+// Package broker is what Kafka clients can ask of a node. Its Broker implements backend.Node on the
 // cluster's metadata and the local replicas.
 package broker

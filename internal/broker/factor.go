@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -20,13 +20,13 @@ const verdictWait = 5 * time.Second
 
 // alterFactor handles a change that names config.ReplicationFactor, by asking for the operation.
 // is reports whether it was one.
-func (b *Broker) alterFactor(ctx context.Context, c kafka.ConfigChange, validateOnly bool) (is bool, err error) {
+func (b *Broker) alterFactor(ctx context.Context, c backend.ConfigChange, validateOnly bool) (is bool, err error) {
 	i := slices.IndexFunc(c.Ops, func(e config.Op) bool { return e.Name == config.ReplicationFactor })
-	if i < 0 || c.Resource.Type != kafka.ConfigTopic {
+	if i < 0 || c.Resource.Type != backend.ConfigTopic {
 		return false, nil
 	}
 	if len(c.Ops) > 1 || c.Replace || c.Ops[i].Kind != config.Set {
-		return true, kafka.Errorf(kerr.InvalidConfig, "%s can only be set, with IncrementalAlterConfigs, and not together with other configurations.", config.ReplicationFactor)
+		return true, backend.Errorf(kerr.InvalidConfig, "%s can only be set, with IncrementalAlterConfigs, and not together with other configurations.", config.ReplicationFactor)
 	}
 	v := b.Store.View()
 	if _, ok := v.Topics.Lookup(c.Resource.Name); !ok {
@@ -34,7 +34,7 @@ func (b *Broker) alterFactor(ctx context.Context, c kafka.ConfigChange, validate
 	}
 	factor, err := strconv.ParseInt(strings.TrimSpace(c.Ops[i].Value), 10, 16)
 	if nodes := b.known(v); err != nil || factor < 1 || int(factor) > nodes {
-		return true, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor %.20q: use 1 to %d, the number of nodes.", c.Ops[i].Value, nodes)
+		return true, backend.Errorf(kerr.InvalidReplicationFactor, "Replication factor %.20q: use 1 to %d, the number of nodes.", c.Ops[i].Value, nodes)
 	}
 	if validateOnly {
 		return true, nil
@@ -48,7 +48,7 @@ func (b *Broker) alterFactor(ctx context.Context, c kafka.ConfigChange, validate
 	defer cancel()
 	v, err = b.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Ops[id].State == cluster.OpRunning || v.Ops[id].State.Final() })
 	if err == nil && v.Ops[id].State == cluster.OpRefused {
-		return true, kafka.Errorf(kerr.InvalidReplicationFactor, "%s", v.Ops[id].Reason)
+		return true, backend.Errorf(kerr.InvalidReplicationFactor, "%s", v.Ops[id].Reason)
 	}
 	return true, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -41,7 +42,7 @@ type alone struct {
 	sent   int32
 
 	mu      sync.Mutex
-	created map[string]kafka.TopicInfo
+	created map[string]backend.TopicInfo
 	pid     int64
 
 	stored [2][]stored // what each partition has, as first seen
@@ -90,43 +91,45 @@ func (a *alone) NodeID() int32 { return 1 }
 
 func (a *alone) ControllerID() int32 { return 1 }
 
-func (a *alone) Brokers(string) []kafka.Broker { return []kafka.Broker{{ID: 1, Host: "h", Port: 1}} }
+func (a *alone) Brokers(string) []backend.Broker {
+	return []backend.Broker{{ID: 1, Host: "h", Port: 1}}
+}
 
 func (a *alone) TopicsChanged() <-chan struct{} { return nil }
 
 func (a *alone) AwaitLeaders(context.Context, []string) {}
 
-func topicInfo(name string, id byte, partitions int32) kafka.TopicInfo {
-	t := kafka.TopicInfo{Name: name, ID: [16]byte{15: id}, MaxMessageBytes: 1 << 16}
+func topicInfo(name string, id byte, partitions int32) backend.TopicInfo {
+	t := backend.TopicInfo{Name: name, ID: [16]byte{15: id}, MaxMessageBytes: 1 << 16}
 	for i := range partitions {
-		t.Partitions = append(t.Partitions, kafka.PartitionInfo{Index: i, Leader: 1, Epoch: 1, Replicas: []int32{1}, ISR: []int32{1}})
+		t.Partitions = append(t.Partitions, backend.PartitionInfo{Index: i, Leader: 1, Epoch: 1, Replicas: []int32{1}, ISR: []int32{1}})
 	}
 	return t
 }
 
-func (a *alone) Topic(name string) (kafka.TopicInfo, bool) {
+func (a *alone) Topic(name string) (backend.TopicInfo, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t, ok := a.created[name]
 	return t, ok
 }
 
-func (a *alone) TopicSummary(name string) (kafka.TopicInfo, bool) { return a.Topic(name) }
+func (a *alone) TopicSummary(name string) (backend.TopicInfo, bool) { return a.Topic(name) }
 
-func (a *alone) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) { return a.TopicByID(id) }
+func (a *alone) TopicSummaryByID(id [16]byte) (backend.TopicInfo, bool) { return a.TopicByID(id) }
 
 func (a *alone) WasDeleted(string) bool { return false }
 
-func (a *alone) TopicByID(id [16]byte) (kafka.TopicInfo, bool) {
+func (a *alone) TopicByID(id [16]byte) (backend.TopicInfo, bool) {
 	for _, t := range a.Topics() {
 		if t.ID == id {
 			return t, true
 		}
 	}
-	return kafka.TopicInfo{}, false
+	return backend.TopicInfo{}, false
 }
 
-func (a *alone) Topics() (all []kafka.TopicInfo) {
+func (a *alone) Topics() (all []backend.TopicInfo) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, t := range a.created {
@@ -135,7 +138,7 @@ func (a *alone) Topics() (all []kafka.TopicInfo) {
 	return all
 }
 
-func (a *alone) Partition(topic string, index int32) (kafka.Partition, error) {
+func (a *alone) Partition(topic string, index int32) (backend.Partition, error) {
 	if topic != "t" || index < 0 || int(index) >= len(a.parts) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
@@ -157,7 +160,7 @@ func startAlone(t testing.TB) *alone {
 	}
 	mem := vfs.NewMem()
 	quiet := slog.New(slog.DiscardHandler)
-	a := &alone{created: map[string]kafka.TopicInfo{"t": topicInfo("t", 1, 2)}}
+	a := &alone{created: map[string]backend.TopicInfo{"t": topicInfo("t", 1, 2)}}
 	a.writer = seglog.NewWriter(seglog.WriterOptions{TailBytes: 8 << 20})
 	a.host, err = replication.Open(replication.Config{
 		Dir: "data", ClusterID: "fuzz", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL, Listener: ln, Resolver: a,

@@ -7,23 +7,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // elsewhere is a node whose groups are coordinated by another one.
 type elsewhere struct{}
 
-var _ kafka.Groups = elsewhere{}
+var _ backend.Groups = elsewhere{}
 
 func (elsewhere) GroupCoordinator(context.Context, string) (int32, error) {
 	return 0, kerr.CoordinatorNotAvailable
 }
 
-func (elsewhere) Coordinate(_ string, _ kafka.GroupClient, _ kmsg.Request, done func(kmsg.Response, error)) {
+func (elsewhere) Coordinate(_ string, _ backend.GroupClient, _ kmsg.Request, done func(kmsg.Response, error)) {
 	done(nil, kerr.NotCoordinator)
 }
 
-func (elsewhere) ListGroups(_ kafka.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+func (elsewhere) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
 	done(nil, clientutil.Coverage{}, nil)
 }
 

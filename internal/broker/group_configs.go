@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
-// ConfiguredGroups implements kafka.Groups.
+// ConfiguredGroups implements backend.Groups.
 func (b *Broker) ConfiguredGroups() []string {
 	return slices.Sorted(maps.Keys(b.Store.View().GroupConfigs))
 }
@@ -31,10 +31,10 @@ func (b *Broker) groupEntries(v *cluster.View, group string) (entries []config.E
 }
 
 // alterGroup changes what is set for a group, which need not exist.
-func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, check lossCheck, validateOnly bool) error {
+func (b *Broker) alterGroup(ctx context.Context, c backend.ConfigChange, check lossCheck, validateOnly bool) error {
 	v := b.Store.View()
 	if v.Level.Level < featurelevel.Transactions {
-		return kafka.Errorf(kerr.UnsupportedVersion, "group configurations need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
+		return backend.Errorf(kerr.UnsupportedVersion, "group configurations need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
 	}
 	brokers := b.configs(v)
 	creator, isNew := budget.CreatorOf(ctx), false
@@ -64,7 +64,7 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, check los
 	}
 	// A leader with the old settings would skip records for good: at a first fetch, or as dead letters.
 	if err := b.Revisions.Await(ctx, rev); err != nil {
-		return kafka.Errorf(kerr.RequestTimedOut, "the settings are stored, but %v and still uses the old ones: see raftsman cluster health, and then repeat the change", err)
+		return backend.Errorf(kerr.RequestTimedOut, "the settings are stored, but %v and still uses the old ones: see raftsman cluster health, and then repeat the change", err)
 	}
 	return nil
 }

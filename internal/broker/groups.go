@@ -13,12 +13,12 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-var _ kafka.Groups = (*Broker)(nil)
+var _ backend.Groups = (*Broker)(nil)
 
-// GroupCoordinator implements kafka.Groups.
+// GroupCoordinator implements backend.Groups.
 func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, error) {
 	return b.findCoordinator(ctx, b.Groups.Topic, name)
 }
@@ -33,7 +33,7 @@ func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, 
 		if t, ok := v.Topics.Lookup(topic.Name); !ok {
 			topic.Ensure()
 			if !b.Store.Connected() {
-				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", topic.Name)
+				return 0, backend.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", topic.Name)
 			}
 		} else if l, alive := b.Leader(v, topic.Name, peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}); alive {
 			// A client that has lost its coordinator comes before the loss is noticed.
@@ -45,13 +45,13 @@ func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, 
 		case <-changed:
 		case <-retry.C:
 		case <-ctx.Done():
-			return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s", topic.WhyUnavailable())
+			return 0, backend.Errorf(kerr.CoordinatorNotAvailable, "%s", topic.WhyUnavailable())
 		}
 	}
 }
 
-// Coordinate implements kafka.Groups.
-func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
+// Coordinate implements backend.Groups.
+func (b *Broker) Coordinate(name string, c backend.GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
 	v := b.Store.View()
 	t, ok := v.Topics.Lookup(coordinator.OffsetsTopic)
 	if !ok {
@@ -77,9 +77,9 @@ func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, 
 	done(nil, kerr.NotCoordinator)
 }
 
-// ListGroups implements kafka.Groups. Partitions that this node does not lead any
+// ListGroups implements backend.Groups. Partitions that this node does not lead any
 // more are another one's to list.
-func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+func (b *Broker) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
 	t := b.Store.View().Topics.Get(coordinator.OffsetsTopic)
 	var (
 		mu      sync.Mutex

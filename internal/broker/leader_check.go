@@ -6,13 +6,13 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // awaitPause is how often a leader is looked for that is waited for.
 const awaitPause = 20 * time.Millisecond
 
-// AwaitLeaders implements kafka.Backend.
+// AwaitLeaders implements backend.Node.
 func (b *Broker) AwaitLeaders(ctx context.Context, topics []string) {
 	retry := time.NewTicker(awaitPause)
 	defer retry.Stop()
@@ -75,7 +75,7 @@ func (b *Broker) leadersOf(topics []string) leaderSurvey {
 
 // mayElect says whether enough replicas of a partition are alive for an election. While replicas
 // move, the voters are not known here, so one is enough.
-func (b *Broker) mayElect(p kafka.PartitionInfo) bool {
+func (b *Broker) mayElect(p backend.PartitionInfo) bool {
 	alive := 0
 	for _, node := range p.Replicas {
 		if b.Peers.Alive(node) {

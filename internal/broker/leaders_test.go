@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -80,25 +80,25 @@ func TestTopicCache(t *testing.T) {
 	)
 	leaders := make(map[peers.PartitionID]int32) // what is true
 	sizes := map[string]int32{"a": 1, "b": 5, "c": 300}
-	info := func(name string, i int32) kafka.PartitionInfo {
-		p := kafka.PartitionInfo{Index: i, Leader: leaders[peers.PartitionID{TopicID: name + "-id", Index: i}]}
+	info := func(name string, i int32) backend.PartitionInfo {
+		p := backend.PartitionInfo{Index: i, Leader: leaders[peers.PartitionID{TopicID: name + "-id", Index: i}]}
 		if !seen.connected {
 			p.Leader = -p.Leader
 		}
 		return p
 	}
-	get := func(name string) kafka.TopicInfo {
-		return c.get(name, name+"-id", seen, &changes, func() kafka.TopicInfo {
+	get := func(name string) backend.TopicInfo {
+		return c.get(name, name+"-id", seen, &changes, func() backend.TopicInfo {
 			builds++
-			all := kafka.TopicInfo{Name: name}
+			all := backend.TopicInfo{Name: name}
 			for i := range sizes[name] {
 				all.Partitions = append(all.Partitions, info(name, i))
 			}
 			return all
-		}, func(i int32) kafka.PartitionInfo { return info(name, i) })
+		}, func(i int32) backend.PartitionInfo { return info(name, i) })
 	}
 	names := slices.Sorted(maps.Keys(sizes))
-	type answer struct{ was, copied kafka.TopicInfo }
+	type answer struct{ was, copied backend.TopicInfo }
 	var before []answer
 	for range 5_000 {
 		name := names[rnd.IntN(len(names))]

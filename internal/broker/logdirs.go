@@ -9,14 +9,14 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// LogDirs implements kafka.Administration.
-func (b *Broker) LogDirs() []kafka.LogDir {
-	d := kafka.LogDir{Path: b.DataDir, Total: -1, Usable: b.Monitor.FreeBytes()}
+// LogDirs implements backend.Administration.
+func (b *Broker) LogDirs() []backend.LogDir {
+	d := backend.LogDir{Path: b.DataDir, Total: -1, Usable: b.Monitor.FreeBytes()}
 	if total, err := vfs.Total(b.FS, b.DataDir); err == nil {
 		d.Total = int64(min(total, 1<<62))
 	}
@@ -28,23 +28,23 @@ func (b *Broker) LogDirs() []kafka.LogDir {
 		}
 	}
 	for _, o := range newest {
-		d.Replicas = append(d.Replicas, kafka.LogDirReplica{
-			TopicPartition: kafka.TopicPartition{Topic: o.Topic, Index: o.ID.Index}, Size: o.Partition.Size(),
+		d.Replicas = append(d.Replicas, backend.LogDirReplica{
+			TopicPartition: backend.TopicPartition{Topic: o.Topic, Index: o.ID.Index}, Size: o.Partition.Size(),
 		})
 	}
-	slices.SortFunc(d.Replicas, func(x, y kafka.LogDirReplica) int {
+	slices.SortFunc(d.Replicas, func(x, y backend.LogDirReplica) int {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Index, y.Index))
 	})
-	return []kafka.LogDir{d}
+	return []backend.LogDir{d}
 }
 
-// Absent implements kafka.Administration.
-func (b *Broker) Absent(listener string) []kafka.Broker {
+// Absent implements backend.Administration.
+func (b *Broker) Absent(listener string) []backend.Broker {
 	live := make(map[int32]bool)
 	for _, l := range b.Brokers(listener) {
 		live[l.ID] = true
 	}
-	var absent []kafka.Broker
+	var absent []backend.Broker
 	for _, node := range b.Peers.All() {
 		if !live[node.Node] {
 			absent = append(absent, brokerOn(node, listener))
@@ -53,9 +53,9 @@ func (b *Broker) Absent(listener string) []kafka.Broker {
 	return absent
 }
 
-// Quorum implements kafka.Administration.
-func (b *Broker) Quorum() kafka.Quorum {
-	v, q := b.Store.View(), kafka.Quorum{Leader: -1}
+// Quorum implements backend.Administration.
+func (b *Broker) Quorum() backend.Quorum {
+	v, q := b.Store.View(), backend.Quorum{Leader: -1}
 	q.Revision = v.Revision
 	for _, c := range v.Candidates {
 		q.Voters = append(q.Voters, c.Node)
@@ -70,12 +70,12 @@ func (b *Broker) Quorum() kafka.Quorum {
 
 // brokerOn is a node as clients of a listener see it; without a port if it has
 // said none.
-func brokerOn(node cluster.Node, listener string) kafka.Broker {
+func brokerOn(node cluster.Node, listener string) backend.Broker {
 	addr, ok := node.Listeners[listener]
 	if !ok {
 		addr = node.Kafka
 	}
-	out := kafka.Broker{ID: node.Node, Rack: node.Rack}
+	out := backend.Broker{ID: node.Node, Rack: node.Rack}
 	host, port, err := net.SplitHostPort(addr)
 	if p, perr := strconv.ParseUint(port, 10, 16); err == nil && perr == nil {
 		out.Host, out.Port = host, int32(p)

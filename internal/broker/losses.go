@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -100,7 +100,7 @@ func cutOf(l losses.Loss) (cut TopicCut, deletes bool) {
 }
 
 // decide returns a losses.Refusal, or nil. It fills in the change's Verdict.
-func (lc lossCheck) decide(ctx context.Context, c kafka.ConfigChange, found []losses.Loss) error {
+func (lc lossCheck) decide(ctx context.Context, c backend.ConfigChange, found []losses.Loss) error {
 	lc.count(ctx, found)
 	verdict := losses.Verdict{Losses: losses.Hide(found, c.MayDescribe)}
 	if c.Verdict == nil { // Kafka's clients cannot accept a loss, and Kafka does not ask them
@@ -111,7 +111,7 @@ func (lc lossCheck) decide(ctx context.Context, c kafka.ConfigChange, found []lo
 }
 
 // matters reports whether a change's effect on a topic has to be found out.
-func matters(c kafka.ConfigChange, t cluster.Topic) bool {
+func matters(c backend.ConfigChange, t cluster.Topic) bool {
 	return c.Verdict != nil || config.Protected(t.Config)
 }
 
@@ -155,7 +155,7 @@ func withFactor(t cluster.Topic, set losses.Settings) losses.Settings {
 }
 
 // ofTopic returns what a change loses that makes next of a topic.
-func (lc lossCheck) ofTopic(c kafka.ConfigChange, t, next cluster.Topic) []losses.Loss {
+func (lc lossCheck) ofTopic(c backend.ConfigChange, t, next cluster.Topic) []losses.Loss {
 	if !matters(c, t) && !matters(c, next) && !t.Mirror.Active() {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (lc lossCheck) ofTopic(c kafka.ConfigChange, t, next cluster.Topic) []losse
 }
 
 // ofFactor returns what a valid change of the replication factor loses.
-func (lc lossCheck) ofFactor(c kafka.ConfigChange) []losses.Loss {
+func (lc lossCheck) ofFactor(c backend.ConfigChange) []losses.Loss {
 	t := lc.b.Store.View().Topics.Get(c.Resource.Name)
 	next := t
 	next.ReplicationFactor = int16(config.Number(c.Ops[0].Value))
@@ -176,11 +176,11 @@ func (lc lossCheck) ofFactor(c kafka.ConfigChange) []losses.Loss {
 }
 
 // countTopics counts for all topics of a request at once.
-func (lc lossCheck) countTopics(ctx context.Context, changes []kafka.ConfigChange, tiering tieringRules) {
+func (lc lossCheck) countTopics(ctx context.Context, changes []backend.ConfigChange, tiering tieringRules) {
 	var found []losses.Loss
 	for _, c := range changes {
 		t, exists := lc.b.Store.View().Topics.Lookup(c.Resource.Name)
-		if c.Resource.Type != kafka.ConfigTopic || !exists {
+		if c.Resource.Type != backend.ConfigTopic || !exists {
 			continue
 		}
 		next := t
@@ -192,7 +192,7 @@ func (lc lossCheck) countTopics(ctx context.Context, changes []kafka.ConfigChang
 }
 
 // ofGroup returns what a group loses if next replaces its settings.
-func (lc lossCheck) ofGroup(c kafka.ConfigChange, set, next map[string]string) []losses.Loss {
+func (lc lossCheck) ofGroup(c backend.ConfigChange, set, next map[string]string) []losses.Loss {
 	before := lc.state(lc.b.Store.View())
 	before.Groups[c.Resource.Name] = set
 	after := before
@@ -201,7 +201,7 @@ func (lc lossCheck) ofGroup(c kafka.ConfigChange, set, next map[string]string) [
 }
 
 // decideDefaults is decide for a change of one layer of the brokers' settings.
-func (lc lossCheck) decideDefaults(ctx context.Context, c kafka.ConfigChange, layer config.Source, set, next map[string]string) error {
+func (lc lossCheck) decideDefaults(ctx context.Context, c backend.ConfigChange, layer config.Source, set, next map[string]string) error {
 	v := lc.b.Store.View()
 	before := lc.state(v)
 	before.Brokers = before.Brokers.With(layer, set)
@@ -227,10 +227,10 @@ func (lc lossCheck) decideDefaults(ctx context.Context, c kafka.ConfigChange, la
 
 // heirs returns the topics that a change of defaults is checked for. The nodes' own topics are left out: they set
 // their cleanup.policy, and need no superseded records.
-func heirs(c kafka.ConfigChange, v *cluster.View) map[string]losses.Settings {
+func heirs(c backend.ConfigChange, v *cluster.View) map[string]losses.Settings {
 	all := map[string]losses.Settings{"": nil}
 	for name, t := range v.Topics.All() {
-		if matters(c, t) && !kafka.InternalTopic(name) && !config.IsRegistry(name, t.Config) {
+		if matters(c, t) && !backend.InternalTopic(name) && !config.IsRegistry(name, t.Config) {
 			all[name] = withFactor(t, t.Config)
 		}
 	}

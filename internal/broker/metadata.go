@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/transactions"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/replica"
@@ -97,13 +98,13 @@ type sight struct {
 }
 
 type cachedTopic struct {
-	info  kafka.TopicInfo
+	info  backend.TopicInfo
 	stale []int32 // partitions that have changed since
 }
 
 // get returns a topic as it is in what is seen. build makes all of it, and one a partition. What it
 // returned before does not change.
-func (c *topicCache) get(name, id string, seen sight, changes *peers.Notifier, build func() kafka.TopicInfo, one func(index int32) kafka.PartitionInfo) kafka.TopicInfo {
+func (c *topicCache) get(name, id string, seen sight, changes *peers.Notifier, build func() backend.TopicInfo, one func(index int32) backend.PartitionInfo) backend.TopicInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	some, now, ok := changes.Since(c.change)
@@ -137,7 +138,7 @@ func (c *topicCache) get(name, id string, seen sight, changes *peers.Notifier, b
 	return t.info
 }
 
-var _ kafka.Backend = (*Broker)(nil)
+var _ backend.Node = (*Broker)(nil)
 
 func (b *Broker) ClusterID() string { return b.Cluster }
 
@@ -154,8 +155,8 @@ func (b *Broker) ControllerID() int32 {
 // Brokers are the nodes that are registered in etcd, and those that this one can reach, unless they are known not to
 // answer clients. While etcd is away, all but retired nodes count as registered: a client that was told of a node
 // cut off from the others, and of no other, would never get away from it.
-func (b *Broker) Brokers(listener string) []kafka.Broker {
-	var brokers []kafka.Broker
+func (b *Broker) Brokers(listener string) []backend.Broker {
+	var brokers []backend.Broker
 	v, connected := b.Store.View(), b.Store.Connected()
 	for _, node := range b.Peers.All() {
 		if b.Monitor.Unlisted(node.Node) {
@@ -171,20 +172,20 @@ func (b *Broker) Brokers(listener string) []kafka.Broker {
 	return brokers
 }
 
-func (b *Broker) Topic(name string) (kafka.TopicInfo, bool) {
+func (b *Broker) Topic(name string) (backend.TopicInfo, bool) {
 	v := b.Store.View()
 	t, ok := v.Topics.Lookup(name)
 	if !ok {
-		return kafka.TopicInfo{}, false
+		return backend.TopicInfo{}, false
 	}
 	return b.topic(v, name, t), true
 }
 
-func (b *Broker) TopicByID(id [16]byte) (kafka.TopicInfo, bool) {
+func (b *Broker) TopicByID(id [16]byte) (backend.TopicInfo, bool) {
 	v := b.Store.View()
 	name, ok := v.Topics.NameOf(id)
 	if !ok {
-		return kafka.TopicInfo{}, false
+		return backend.TopicInfo{}, false
 	}
 	return b.topic(v, name, v.Topics.Get(name)), true
 }
@@ -198,28 +199,28 @@ func (b *Broker) WasDeleted(name string) bool {
 	return false
 }
 
-func (b *Broker) Topics() []kafka.TopicInfo {
+func (b *Broker) Topics() []backend.TopicInfo {
 	v := b.Store.View()
-	topics := make([]kafka.TopicInfo, 0, v.Topics.Len())
+	topics := make([]backend.TopicInfo, 0, v.Topics.Len())
 	for name, t := range v.Topics.All() {
 		topics = append(topics, b.topic(v, name, t))
 	}
-	slices.SortFunc(topics, func(x, y kafka.TopicInfo) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(topics, func(x, y backend.TopicInfo) int { return strings.Compare(x.Name, y.Name) })
 	return topics
 }
 
-func (b *Broker) topic(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
-	one := func(index int32) kafka.PartitionInfo {
+func (b *Broker) topic(v *cluster.View, name string, t cluster.Topic) backend.TopicInfo {
+	one := func(index int32) backend.PartitionInfo {
 		return b.partition(v, name, t.ID, index, claimOf(v, name, index))
 	}
 	info, _ := b.summary(v, name) // the cache outlasts changes of settings
-	info.Partitions = b.topics.get(name, t.ID, sight{v, b.Store.Connected()}, b.Changes, func() kafka.TopicInfo { return b.build(v, name, t) }, one).Partitions
+	info.Partitions = b.topics.get(name, t.ID, sight{v, b.Store.Connected()}, b.Changes, func() backend.TopicInfo { return b.build(v, name, t) }, one).Partitions
 	return info
 }
 
-func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
+func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) backend.TopicInfo {
 	info := b.summarize(v, name, t)
-	info.Partitions = make([]kafka.PartitionInfo, t.Partitions)
+	info.Partitions = make([]backend.PartitionInfo, t.Partitions)
 	claims := claimsOf(v, name, t.Partitions)
 	for i := range info.Partitions {
 		info.Partitions[i] = b.partition(v, name, t.ID, int32(i), claims[i])
@@ -227,8 +228,8 @@ func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) kafka.Topi
 	return info
 }
 
-func (b *Broker) partition(v *cluster.View, topic, topicID string, index int32, claim peers.Leader) kafka.PartitionInfo {
-	info := kafka.PartitionInfo{Index: index, Leader: -1, Epoch: -1, Unled: true}
+func (b *Broker) partition(v *cluster.View, topic, topicID string, index int32, claim peers.Leader) backend.PartitionInfo {
+	info := backend.PartitionInfo{Index: index, Leader: -1, Epoch: -1, Unled: true}
 	tp := cluster.TopicPartition{Topic: topic, Partition: index}
 	a, placed := v.Assignments.Lookup(tp)
 	if !placed || a.TopicID != topicID {
@@ -376,7 +377,7 @@ func (b *Broker) ledElsewhere(id peers.PartitionID) bool {
 
 func (b *Broker) TopicsChanged() <-chan struct{} { return b.Changes.Wait() }
 
-func (b *Broker) Partition(topic string, index int32) (kafka.Partition, error) {
+func (b *Broker) Partition(topic string, index int32) (backend.Partition, error) {
 	v := b.Store.View()
 	t, ok := v.Topics.Lookup(topic)
 	if !ok || index < 0 || index >= t.Partitions {
@@ -423,7 +424,7 @@ func (b *Broker) clusterError(err error) error {
 		{cluster.ErrUnavailable, kerr.RequestTimedOut},
 	} {
 		if errors.Is(err, e.is) {
-			return kafka.Errorf(e.code, "%s", err.Error())
+			return backend.Errorf(e.code, "%s", err.Error())
 		}
 	}
 	return err

@@ -9,28 +9,28 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // checkUnreserved refuses the automatic creation of a topic that a mirror may still create. Clients retry.
 // It refuses any creation of a topic that a switch would have to seal.
-func checkUnreserved(v *cluster.View, spec kafka.CreateTopicSpec) error {
+func checkUnreserved(v *cluster.View, spec backend.CreateTopicSpec) error {
 	if v.MirrorLevel() != nil {
 		return nil
 	}
 	for name, m := range v.Mirrors {
 		if m.Sealing() && m.Matches(spec.Name) && !spec.Automatic && v.Topics.Get(spec.Name).ID == "" {
-			return kafka.Errorf(kerr.PolicyViolation, "Topic %s matches mirror %s, whose topics are sealed for a switch: create it on the new primary.", spec.Name, name)
+			return backend.Errorf(kerr.PolicyViolation, "Topic %s matches mirror %s, whose topics are sealed for a switch: create it on the new primary.", spec.Name, name)
 		}
 		if spec.Automatic && !m.Promoted && m.Matches(spec.Name) {
-			return kafka.Errorf(kerr.UnknownTopicOrPartition, "Topic %s matches mirror %s, so it is not created automatically: create it at the source, or explicitly here.", spec.Name, name)
+			return backend.Errorf(kerr.UnknownTopicOrPartition, "Topic %s matches mirror %s, so it is not created automatically: create it at the source, or explicitly here.", spec.Name, name)
 		}
 	}
 	return nil
 }
 
-// MirrorHold implements kafka.Administration.
+// MirrorHold implements backend.Administration.
 func (b *Broker) MirrorHold(topic string) (h clientutil.MirrorHold) {
 	v := b.Store.View()
 	t, exists := v.Topics.Lookup(topic)

@@ -9,7 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/transactions"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/model/share"
@@ -19,7 +19,7 @@ import (
 )
 
 // errDiskFull makes clients look for another leader and try again.
-var errDiskFull = kafka.Errorf(kerr.KafkaStorageError, "%v", nodehealth.ErrDiskFull)
+var errDiskFull = backend.Errorf(kerr.KafkaStorageError, "%v", nodehealth.ErrDiskFull)
 
 // localPartition is a replica as the Kafka server sees it. The server compares such values.
 type localPartition struct {
@@ -32,19 +32,19 @@ type localPartition struct {
 	transactions *transactions.Manager
 }
 
-var _ kafka.Partition = localPartition{}
+var _ backend.Partition = localPartition{}
 
-// Append implements kafka.Partition. While the leader is unknown, writes wait in redirects, in order.
-func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
+// Append implements backend.Partition. While the leader is unknown, writes wait in redirects, in order.
+func (l localPartition) Append(w backend.Write, done func(backend.AppendResult)) backend.Flusher {
 	if w.Number != 0 {
 		return l.append(w, l.vetoRefusedBatch(w, done))
 	}
 	return l.append(w, done)
 }
 
-func (l localPartition) append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
+func (l localPartition) append(w backend.Write, done func(backend.AppendResult)) backend.Flusher {
 	if l.disk.Full() {
-		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: errDiskFull})
+		done(backend.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: errDiskFull})
 		return nil
 	}
 	if l.redirects.holds(l.id) && l.redirects.join(l.id, l.refused(w, partition.ErrNotTaken, done)) {
@@ -67,11 +67,11 @@ func (l localPartition) append(w kafka.Write, done func(kafka.AppendResult)) kaf
 	return queue
 }
 
-// Congested implements kafka.Congestible.
+// Congested implements backend.Congestible.
 func (l localPartition) Congested() bool { return l.disk.Congested(l.p.Group()) }
 
 // refused returns what to do with a refused batch once the leader is known.
-func (l localPartition) refused(w kafka.Write, err error, done func(kafka.AppendResult)) func(here bool) {
+func (l localPartition) refused(w backend.Write, err error, done func(backend.AppendResult)) func(here bool) {
 	return func(here bool) {
 		if here && errors.Is(err, partition.ErrNotTaken) {
 			l.resume(w, done)
@@ -83,45 +83,45 @@ func (l localPartition) refused(w kafka.Write, err error, done func(kafka.Append
 
 // resume appends a write that has waited in redirects. Its request has flushed by now, so it waits for
 // no other write.
-func (l localPartition) resume(w kafka.Write, done func(kafka.AppendResult)) {
+func (l localPartition) resume(w backend.Write, done func(backend.AppendResult)) {
 	l.p.Append(writeOf(w), func(r partition.AppendResult) { done(appended(r)) })
 }
 
-func writeOf(w kafka.Write) partition.Write {
-	return partition.Write{Batch: w.Batch, Creator: w.Creator, Number: w.Number, All: w.Acks == kafka.AcksAll}
+func writeOf(w backend.Write) partition.Write {
+	return partition.Write{Batch: w.Batch, Creator: w.Creator, Number: w.Number, All: w.Acks == backend.AcksAll}
 }
 
-// Copies implements kafka.Partition.
+// Copies implements backend.Partition.
 func (l localPartition) Copies(bytes int) bool { return l.p.Copies(bytes) }
 
-// Identity implements kafka.Partition.
+// Identity implements backend.Partition.
 func (l localPartition) Identity() txn.Partition {
 	return txn.Partition{Topic: l.p.Topic(), TopicID: l.id.TopicID, Index: l.id.Index}
 }
 
-// OpenNumber implements kafka.Partition.
+// OpenNumber implements backend.Partition.
 func (l localPartition) OpenNumber(p txn.Producer) int64 { return l.p.OpenNumber(p.ID, p.Epoch) }
 
-func appended(r partition.AppendResult) kafka.AppendResult {
-	return kafka.AppendResult{BaseOffset: r.BaseOffset, LogStart: r.LogStart, AppendTime: r.AppendTime, Logged: r.Logged,
+func appended(r partition.AppendResult) backend.AppendResult {
+	return backend.AppendResult{BaseOffset: r.BaseOffset, LogStart: r.LogStart, AppendTime: r.AppendTime, Logged: r.Logged,
 		Err: kafkaError(r.Err), Records: recordErrors(r.Err)}
 }
 
-// Read implements kafka.Partition.
-func (l localPartition) Read(r kafka.Reading) (kafka.Data, kafka.Offsets, error) {
+// Read implements backend.Partition.
+func (l localPartition) Read(r backend.Reading) (backend.Data, backend.Offsets, error) {
 	if r.Follower && (l.follows == nil || !l.follows.closely(l.id) || l.follows.leavesHistory(l.id) && r.Offset < l.Tiers().LocalStart) {
 		o, _ := l.p.Offsets()
-		return nil, kafka.Offsets(o), kerr.NotLeaderForPartition
+		return nil, backend.Offsets(o), kerr.NotLeaderForPartition
 	}
 	got, err := l.p.Fetch(partition.Fetch(r))
 	if err != nil {
-		return nil, kafka.Offsets(got.Offsets), kafkaError(err)
+		return nil, backend.Offsets(got.Offsets), kafkaError(err)
 	}
 	if got.Pending {
-		return nil, kafka.Offsets(got.Offsets), kafka.ErrPending
+		return nil, backend.Offsets(got.Offsets), backend.ErrPending
 	}
 	l.p.CountRead(got.Data.Len())
-	return &fetched{got.Data, got.Aborted}, kafka.Offsets(got.Offsets), nil
+	return &fetched{got.Data, got.Aborted}, backend.Offsets(got.Offsets), nil
 }
 
 // fetched implements kafka.Data.
@@ -132,13 +132,13 @@ type fetched struct {
 
 func (f *fetched) Aborted() []record.Aborted { return f.aborted }
 
-// Offsets implements kafka.Partition.
-func (l localPartition) Offsets() (kafka.Offsets, bool) {
+// Offsets implements backend.Partition.
+func (l localPartition) Offsets() (backend.Offsets, bool) {
 	o, leading := l.p.Offsets()
-	return kafka.Offsets(o), leading
+	return backend.Offsets(o), leading
 }
 
-// Unsettled implements kafka.Partition.
+// Unsettled implements backend.Partition.
 func (l localPartition) Unsettled(epoch int32) bool {
 	if _, serves := l.p.Offsets(); serves || l.p.Closed() {
 		return false
@@ -150,36 +150,36 @@ func (l localPartition) Unsettled(epoch int32) bool {
 	return here || !elsewhere
 }
 
-// Watch implements kafka.Partition.
-func (l localPartition) Watch(w kafka.Watcher, seen kafka.Offsets, leading bool) {
+// Watch implements backend.Partition.
+func (l localPartition) Watch(w backend.Watcher, seen backend.Offsets, leading bool) {
 	l.p.Watch(w, partition.Offsets(seen), leading)
 }
 
-// Unwatch implements kafka.Partition.
-func (l localPartition) Unwatch(w kafka.Watcher) { l.p.Unwatch(w) }
+// Unwatch implements backend.Partition.
+func (l localPartition) Unwatch(w backend.Watcher) { l.p.Unwatch(w) }
 
-// OffsetForTimestamp implements kafka.Partition.
+// OffsetForTimestamp implements backend.Partition.
 func (l localPartition) OffsetForTimestamp(ctx context.Context, ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	offset, timestamp, epoch, ok, err = l.p.OffsetForTimestamp(ctx, ts)
 	return offset, timestamp, epoch, ok, kafkaError(err)
 }
 
-// MaxTimestamp implements kafka.Partition.
+// MaxTimestamp implements backend.Partition.
 func (l localPartition) MaxTimestamp(ctx context.Context) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	offset, timestamp, epoch, ok, err = l.p.MaxTimestamp(ctx)
 	return offset, timestamp, epoch, ok, kafkaError(err)
 }
 
-// Tiers implements kafka.Partition.
-func (l localPartition) Tiers() kafka.Tiers {
+// Tiers implements backend.Partition.
+func (l localPartition) Tiers() backend.Tiers {
 	s := l.p.Tier().State()
-	return kafka.Tiers{Tiered: l.p.Tier().Tiered(), LocalStart: s.Local, RemoteEnd: s.End(), HasRemote: s.End() > s.Start}
+	return backend.Tiers{Tiered: l.p.Tier().Tiered(), LocalStart: s.Local, RemoteEnd: s.End(), HasRemote: s.End() > s.Start}
 }
 
-// EpochAt implements kafka.Partition.
+// EpochAt implements backend.Partition.
 func (l localPartition) EpochAt(offset int64) int32 { return l.p.EpochAt(offset) }
 
-// Confirm implements kafka.Partition.
+// Confirm implements backend.Partition.
 func (l localPartition) Confirm() error {
 	o, leading := l.p.Offsets()
 	if !leading || l.p.VerifyTerm(uint64(o.Epoch)) != nil {
@@ -188,17 +188,17 @@ func (l localPartition) Confirm() error {
 	return nil
 }
 
-// EpochEnd implements kafka.Partition.
+// EpochEnd implements backend.Partition.
 func (l localPartition) EpochEnd(epoch int32) (int32, int64, error) {
 	e, end, err := l.p.EpochEnd(epoch)
 	return e, end, kafkaError(err)
 }
 
 // recordErrors are the records that a batch was refused for.
-func recordErrors(err error) (all []kafka.RecordError) {
+func recordErrors(err error) (all []backend.RecordError) {
 	if e, ok := errors.AsType[*partition.RecordsError](err); ok {
 		for _, r := range e.Records {
-			all = append(all, kafka.RecordError{Index: r.Index, Message: r.Message})
+			all = append(all, backend.RecordError{Index: r.Index, Message: r.Message})
 		}
 	}
 	return all
@@ -210,14 +210,14 @@ func kafkaError(err error) error {
 		return nil
 	}
 	if errors.Is(err, partition.ErrUnknownProducer) {
-		return kafka.ErrUnknownProducer
+		return backend.ErrUnknownProducer
 	}
 	if errors.As(err, new(share.FencedError)) { // share consumers retry this code
-		return kafka.Errorf(kerr.NotLeaderForPartition, "%s", err.Error())
+		return backend.Errorf(kerr.NotLeaderForPartition, "%s", err.Error())
 	}
 	var damage *seglog.DamageError
 	if errors.As(err, &damage) { // other replicas have it: the client looks for another leader
-		return kafka.Errorf(kerr.KafkaStorageError, "%s", err.Error())
+		return backend.Errorf(kerr.KafkaStorageError, "%s", err.Error())
 	}
 	for _, e := range []struct {
 		is   error
@@ -257,8 +257,8 @@ func kafkaError(err error) error {
 		{record.ErrTooLarge, kerr.MessageTooLarge},
 	} {
 		if errors.Is(err, e.is) {
-			return kafka.Errorf(e.code, "%s", err.Error())
+			return backend.Errorf(e.code, "%s", err.Error())
 		}
 	}
-	return kafka.Errorf(kerr.UnknownServerError, "%s", err.Error())
+	return backend.Errorf(kerr.UnknownServerError, "%s", err.Error())
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-// DeleteRecords implements kafka.PartitionAdmin. raft answers a proposal soon,
+// DeleteRecords implements backend.PartitionAdmin. raft answers a proposal soon,
 // also when there is no majority, so ctx is not waited for.
 func (l localPartition) DeleteRecords(ctx context.Context, offset int64) (int64, error) {
 	if err := ctx.Err(); err != nil {
@@ -17,32 +17,32 @@ func (l localPartition) DeleteRecords(ctx context.Context, offset int64) (int64,
 	return start, kafkaError(err)
 }
 
-// Producers implements kafka.PartitionAdmin.
-func (l localPartition) Producers() ([]kafka.ProducerInfo, error) {
+// Producers implements backend.PartitionAdmin.
+func (l localPartition) Producers() ([]backend.ProducerInfo, error) {
 	known, err := l.p.Producers()
 	if err != nil {
 		return nil, kafkaError(err)
 	}
-	list := make([]kafka.ProducerInfo, len(known))
+	list := make([]backend.ProducerInfo, len(known))
 	for i, p := range known {
-		list[i] = kafka.ProducerInfo(p)
+		list[i] = backend.ProducerInfo(p)
 	}
 	return list, nil
 }
 
-// Mirrored implements kafka.PartitionAdmin.
+// Mirrored implements backend.PartitionAdmin.
 func (l localPartition) Mirrored() bool { return l.p.Mirror().Copies() }
 
-// Mirrored implements kafka.PartitionAdmin.
+// Mirrored implements backend.PartitionAdmin.
 func (openingPartition) Mirrored() bool { return false }
 
-// ReadOnly implements kafka.PartitionAdmin.
+// ReadOnly implements backend.PartitionAdmin.
 func (l localPartition) ReadOnly() error { return l.p.Mirror().Refusal() }
 
-// ReadOnly implements kafka.PartitionAdmin.
+// ReadOnly implements backend.PartitionAdmin.
 func (openingPartition) ReadOnly() error { return nil }
 
-// Origin implements kafka.PartitionAdmin.
+// Origin implements backend.PartitionAdmin.
 func (l localPartition) Origin() (encoded []byte) {
 	if o, final := l.p.Mirror().Origin(); final {
 		o.Retains = l.p.Mirror().Retains()
@@ -51,5 +51,5 @@ func (l localPartition) Origin() (encoded []byte) {
 	return encoded
 }
 
-// Origin implements kafka.PartitionAdmin.
+// Origin implements backend.PartitionAdmin.
 func (openingPartition) Origin() []byte { return nil }

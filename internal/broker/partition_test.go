@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -121,7 +121,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	}
 	again := func(peers.PartitionID) (here, elsewhere bool) { <-elected; return true, false }
 	answer := make(chan error, 1)
-	localPartition{p: p, disk: &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}}, redirects: &redirects{known: again}}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { answer <- r.Err })
+	localPartition{p: p, disk: &nodehealth.Monitor{Options: nodehealth.Options{Disks: new(nodehealth.Disks)}}, redirects: &redirects{known: again}}.Append(backend.Write{Batch: fuzzBatch(1, 10), Acks: backend.AcksAll}, func(r backend.AppendResult) { answer <- r.Err })
 	if err := <-answer; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the producer is told: %v", err)
 	}
@@ -142,8 +142,8 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	n.Replicas = r
 	n.redirects.known, n.redirects.changed = who.known, who.Wait
 	first, second := make(chan int64, 1), make(chan int64, 1)
-	openingPartition{b: n, id: id}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { first <- r.BaseOffset })
-	n.local(p, id).Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { second <- r.BaseOffset })
+	openingPartition{b: n, id: id}.Append(backend.Write{Batch: fuzzBatch(1, 10), Acks: backend.AcksAll}, func(r backend.AppendResult) { first <- r.BaseOffset })
+	n.local(p, id).Append(backend.Write{Batch: fuzzBatch(1, 10), Acks: backend.AcksAll}, func(r backend.AppendResult) { second <- r.BaseOffset })
 	who.set(true, false)
 	if a, b := <-first, <-second; a != 0 || b != 1 {
 		t.Errorf("the first batch is at offset %d, the second at %d", a, b)
@@ -184,7 +184,7 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	p.SetSettings(partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16})
 
 	result := make(chan error, 1)
-	localPartition{p: p}.resume(kafka.Write{Batch: fuzzBatch(1, 10)}, func(r kafka.AppendResult) { result <- r.Err })
+	localPartition{p: p}.resume(backend.Write{Batch: fuzzBatch(1, 10)}, func(r backend.AppendResult) { result <- r.Err })
 	testwait.True(t, "the write's result", func() bool { return len(result) == 1 })
 	if err := <-result; err != nil {
 		t.Error(err)

@@ -2,7 +2,7 @@ package broker
 
 import "github.com/raftsman/raftsman/internal/client/clientutil"
 
-// DescribeTiers implements kafka.PartitionAdmin.
+// DescribeTiers implements backend.PartitionAdmin.
 func (l localPartition) DescribeTiers() *clientutil.PartitionTiers {
 	s := l.p.Tier().Status()
 	if !s.Tiered {
@@ -13,5 +13,5 @@ func (l localPartition) DescribeTiers() *clientutil.PartitionTiers {
 	}}
 }
 
-// DescribeTiers implements kafka.PartitionAdmin.
+// DescribeTiers implements backend.PartitionAdmin.
 func (openingPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }

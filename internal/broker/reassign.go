@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // cancelWait is how long a response waits for the controller to cancel a move.
@@ -57,10 +57,10 @@ func (q moveQueue) changes(a cluster.Assignment) bool {
 	})
 }
 
-// Reassign implements kafka.Administration. A repeated target keeps its move. Another target cancels
+// Reassign implements backend.Administration. A repeated target keeps its move. Another target cancels
 // the earlier moves, which the controller undoes or finishes first. A partition that is already in
 // place gets a move too, because that keeps the balancer away from it.
-func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []error {
+func (b *Broker) Reassign(ctx context.Context, wanted []backend.Reassignment) []error {
 	v, errs := b.Store.View(), make([]error, len(wanted))
 	var begin, cancelled []cluster.NewOp
 	var at, stopAt, cancelledAt []int
@@ -115,7 +115,7 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 	if len(begin) > 0 {
 		b.begun(ctx, begin, func(j int, op cluster.Op) {
 			if op.State == cluster.OpRefused && errs[at[j]] == nil {
-				errs[at[j]] = kafka.Errorf(kerr.InvalidReplicaAssignment, "%s", op.Reason)
+				errs[at[j]] = backend.Errorf(kerr.InvalidReplicaAssignment, "%s", op.Reason)
 			}
 		})
 	}
@@ -156,11 +156,11 @@ func cancelError(v *cluster.View, id string) error {
 	case op.State == cluster.OpCancelled:
 		return nil
 	case !ok || op.State.Final():
-		return kafka.Errorf(kerr.NoReassignmentInProgress, "The reassignment ended before it could be cancelled.")
+		return backend.Errorf(kerr.NoReassignmentInProgress, "The reassignment ended before it could be cancelled.")
 	case op.Cancel:
-		return kafka.Errorf(kerr.RequestTimedOut, "The cancellation may still take effect; see raftsman ops describe %s", id)
+		return backend.Errorf(kerr.RequestTimedOut, "The cancellation may still take effect; see raftsman ops describe %s", id)
 	default:
-		return kafka.Errorf(kerr.ReassignmentInProgress, "The reassignment was not cancelled and continues: %s; see raftsman ops describe %s",
+		return backend.Errorf(kerr.ReassignmentInProgress, "The reassignment was not cancelled and continues: %s; see raftsman ops describe %s",
 			cmp.Or(op.Reason, "the controller has not responded"), id)
 	}
 }
@@ -197,10 +197,10 @@ func (b *Broker) opError(err error) error {
 	return b.clusterError(err)
 }
 
-// Reassignments implements kafka.Administration.
-func (b *Broker) Reassignments() []kafka.Moving {
+// Reassignments implements backend.Administration.
+func (b *Broker) Reassignments() []backend.Moving {
 	v := b.Store.View()
-	var list []kafka.Moving
+	var list []backend.Moving
 	for tp, q := range moves(v) {
 		a, ok := v.Assignments.Lookup(tp)
 		if !ok || !q.changes(a) {
@@ -212,7 +212,7 @@ func (b *Broker) Reassignments() []kafka.Moving {
 		if q[0].Op.State == cluster.OpRunning && len(a.Former) > 0 {
 			from = a.Former
 		}
-		m := kafka.Moving{TopicPartition: kafka.TopicPartition{Topic: tp.Topic, Index: tp.Partition}, Replicas: slices.Clone(o.Op.Replicas)}
+		m := backend.Moving{TopicPartition: backend.TopicPartition{Topic: tp.Topic, Index: tp.Partition}, Replicas: slices.Clone(o.Op.Replicas)}
 		for _, r := range from {
 			if !slices.Contains(o.Op.Replicas, r.Node) {
 				m.Replicas, m.Removing = append(m.Replicas, r.Node), append(m.Removing, r.Node)
@@ -225,15 +225,15 @@ func (b *Broker) Reassignments() []kafka.Moving {
 		}
 		list = append(list, m)
 	}
-	slices.SortFunc(list, func(x, y kafka.Moving) int {
+	slices.SortFunc(list, func(x, y backend.Moving) int {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Index, y.Index))
 	})
 	return list
 }
 
-// ElectLeaders implements kafka.Administration: each becomes a transfer of the
+// ElectLeaders implements backend.Administration: each becomes a transfer of the
 // winner's.
-func (b *Broker) ElectLeaders(ctx context.Context, partitions []kafka.TopicPartition) []error {
+func (b *Broker) ElectLeaders(ctx context.Context, partitions []backend.TopicPartition) []error {
 	v, errs := b.Store.View(), make([]error, len(partitions))
 	var begin []cluster.NewOp
 	var at []int
@@ -282,13 +282,13 @@ const leaderNews = 2 * time.Second
 
 // elected says how the election of a preferred leader ended. It waits until this
 // node knows of it.
-func (b *Broker) elected(ctx context.Context, v *cluster.View, tp kafka.TopicPartition, o cluster.NewOp) error {
+func (b *Broker) elected(ctx context.Context, v *cluster.View, tp backend.TopicPartition, o cluster.NewOp) error {
 	op, ok := v.Ops[o.ID]
 	switch {
 	case !ok || !op.State.Final():
-		return kafka.Errorf(kerr.RequestTimedOut, "node %d does not lead yet; see raftsman ops describe %s", o.Op.Node, o.ID)
+		return backend.Errorf(kerr.RequestTimedOut, "node %d does not lead yet; see raftsman ops describe %s", o.Op.Node, o.ID)
 	case op.State != cluster.OpDone:
-		return kafka.Errorf(kerr.PreferredLeaderNotAvailable, "Failed to elect leader for partition %s-%d: %s", tp.Topic, tp.Index, op.Reason)
+		return backend.Errorf(kerr.PreferredLeaderNotAvailable, "Failed to elect leader for partition %s-%d: %s", tp.Topic, tp.Index, op.Reason)
 	}
 	// Metadata that is asked for next names it.
 	for {

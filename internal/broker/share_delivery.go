@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/delivery"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
-// shareDelivery implements kafka.Shares.
+// shareDelivery implements backend.Shares.
 type shareDelivery struct {
 	b        *Broker
 	service  *delivery.Service
@@ -19,11 +19,11 @@ type shareDelivery struct {
 }
 
 // Shares adapts a delivery service to the broker's partitions.
-func (b *Broker) Shares(service *delivery.Service, settings func(group string) share.Settings) kafka.Shares {
+func (b *Broker) Shares(service *delivery.Service, settings func(group string) share.Settings) backend.Shares {
 	return shareDelivery{b, service, settings}
 }
 
-func (d shareDelivery) Begin(p kafka.Partition, group string) (bool, error) {
+func (d shareDelivery) Begin(p backend.Partition, group string) (bool, error) {
 	local, open := p.(localPartition)
 	if !open {
 		return false, kerr.NotLeaderForPartition
@@ -32,7 +32,7 @@ func (d shareDelivery) Begin(p kafka.Partition, group string) (bool, error) {
 	return begun, kafkaError(err)
 }
 
-func (d shareDelivery) Acquire(p kafka.Partition, f delivery.Fetch) (delivery.Acquired, error) {
+func (d shareDelivery) Acquire(p backend.Partition, f delivery.Fetch) (delivery.Acquired, error) {
 	local, open := p.(localPartition)
 	if !open {
 		return delivery.Acquired{}, kerr.NotLeaderForPartition
@@ -41,7 +41,7 @@ func (d shareDelivery) Acquire(p kafka.Partition, f delivery.Fetch) (delivery.Ac
 	return got, kafkaError(err)
 }
 
-func (d shareDelivery) Acknowledge(p kafka.Partition, group, member string, acks []share.Ack) func() error {
+func (d shareDelivery) Acknowledge(p backend.Partition, group, member string, acks []share.Ack) func() error {
 	local, open := p.(localPartition)
 	if !open {
 		return func() error { return kerr.NotLeaderForPartition }

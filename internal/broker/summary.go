@@ -5,7 +5,7 @@ import (
 	"uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // summaries holds the topics that were asked for, without their partitions, until the cluster's layout
@@ -16,30 +16,30 @@ type summaries struct {
 }
 
 type topicSummary struct {
-	info         kafka.TopicInfo
+	info         backend.TopicInfo
 	revision     int64 // of the topic's key
 	largestBatch int32 // see replica.Manager.LargestBatch
 }
 
-// TopicSummary implements kafka.Backend.
-func (b *Broker) TopicSummary(name string) (kafka.TopicInfo, bool) {
+// TopicSummary implements backend.Node.
+func (b *Broker) TopicSummary(name string) (backend.TopicInfo, bool) {
 	return b.summary(b.Store.View(), name)
 }
 
-// TopicSummaryByID implements kafka.Backend.
-func (b *Broker) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) {
+// TopicSummaryByID implements backend.Node.
+func (b *Broker) TopicSummaryByID(id [16]byte) (backend.TopicInfo, bool) {
 	v := b.Store.View()
 	name, ok := v.Topics.NameOf(id)
 	if !ok {
-		return kafka.TopicInfo{}, false
+		return backend.TopicInfo{}, false
 	}
 	return b.summary(v, name)
 }
 
-func (b *Broker) summary(v *cluster.View, name string) (kafka.TopicInfo, bool) {
+func (b *Broker) summary(v *cluster.View, name string) (backend.TopicInfo, bool) {
 	t, ok := v.Topics.Lookup(name)
 	if !ok {
-		return kafka.TopicInfo{}, false
+		return backend.TopicInfo{}, false
 	}
 	all := b.summaries.Load()
 	if all == nil || v.Differs(all.view, cluster.Layout) {
@@ -55,8 +55,8 @@ func (b *Broker) summary(v *cluster.View, name string) (kafka.TopicInfo, bool) {
 	return s.info, true
 }
 
-func (b *Broker) summarize(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
-	info := kafka.TopicInfo{Name: name, Internal: kafka.InternalTopic(name), Factor: t.ReplicationFactor, Provisional: t.Provisional, Config: t.Config}
+func (b *Broker) summarize(v *cluster.View, name string, t cluster.Topic) backend.TopicInfo {
+	info := backend.TopicInfo{Name: name, Internal: backend.InternalTopic(name), Factor: t.ReplicationFactor, Provisional: t.Provisional, Config: t.Config}
 	if id, err := uuid.Parse(t.ID); err == nil {
 		info.ID = id
 	}

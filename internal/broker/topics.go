@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
-// CreateTopics implements kafka.Administration.
-func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec) []kafka.CreatedTopic {
-	made := make([]kafka.CreatedTopic, len(specs))
+// CreateTopics implements backend.Administration.
+func (b *Broker) CreateTopics(ctx context.Context, specs []backend.CreateTopicSpec) []backend.CreatedTopic {
+	made := make([]backend.CreatedTopic, len(specs))
 	var topics []cluster.NewTopic
 	var at []int
 	room, tiering := b.capacity(), b.tieringRules(ctx)
@@ -42,7 +42,7 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 	stored, errs, rev := b.Store.CreateTopics(ctx, topics)
 	for j, i := range at {
 		if errs[j] != nil {
-			made[i] = kafka.CreatedTopic{Err: b.createError(topics[j].Name, errs[j])}
+			made[i] = backend.CreatedTopic{Err: b.createError(topics[j].Name, errs[j])}
 		} else if id, err := uuid.Parse(stored[j].ID); err == nil {
 			made[i].ID = id
 			if topics[j].ReplicationFactor == 2 && !topics[j].Provisional {
@@ -55,10 +55,10 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 }
 
 // newTopic checks a topic to create.
-func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec, tiering tieringRules) (cluster.NewTopic, error) {
+func (b *Broker) newTopic(ctx context.Context, spec backend.CreateTopicSpec, tiering tieringRules) (cluster.NewTopic, error) {
 	t := cluster.NewTopic{Name: spec.Name, Partitions: spec.Partitions, ReplicationFactor: spec.ReplicationFactor, Config: config.Trimmed(spec.Config)}
 	if t.Partitions > cluster.MaxPartitions {
-		return t, kafka.Errorf(kerr.InvalidPartitions, "Number of partitions: %d, at most %d are allowed.", t.Partitions, cluster.MaxPartitions)
+		return t, backend.Errorf(kerr.InvalidPartitions, "Number of partitions: %d, at most %d are allowed.", t.Partitions, cluster.MaxPartitions)
 	}
 	v := b.Store.View()
 	if err := checkUnreserved(v, spec); err != nil {
@@ -93,9 +93,9 @@ func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec, tieri
 		return t, nil
 	}
 	if b.enoughFor(rf, reached) {
-		return t, kafka.Errorf(kerr.RequestTimedOut, "%d nodes can be reached, and %d of them are registered in etcd by now: try again.", reached, live)
+		return t, backend.Errorf(kerr.RequestTimedOut, "%d nodes can be reached, and %d of them are registered in etcd by now: try again.", reached, live)
 	}
-	return t, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
+	return t, backend.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
 }
 
 // enoughFor says whether partitions with so many replicas can be placed while live nodes are
@@ -128,7 +128,7 @@ func (b *Broker) known(v *cluster.View) int {
 func (b *Broker) checkNodes(v *cluster.View, nodes []int32) error {
 	for _, n := range nodes {
 		if _, ok := v.Nodes[n]; !ok {
-			return kafka.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", n)
+			return backend.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", n)
 		}
 	}
 	return nil
@@ -152,17 +152,17 @@ func (b *Broker) createError(name string, err error) error {
 	_, exists := v.Topics.Lookup(name)
 	_, broken := v.Broken["topics/"+name]
 	if exists && !broken && errors.Is(err, cluster.ErrTopicExists) {
-		return kafka.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
+		return backend.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
 	return b.clusterError(err)
 }
 
 // created is how a topic is, or would be.
-func (b *Broker) created(t cluster.NewTopic, err error) kafka.CreatedTopic {
+func (b *Broker) created(t cluster.NewTopic, err error) backend.CreatedTopic {
 	if err != nil {
-		return kafka.CreatedTopic{Err: err}
+		return backend.CreatedTopic{Err: err}
 	}
-	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Provisional: t.Provisional, Configs: b.topicEntries(b.Store.View(), cluster.Topic{Config: t.Config})}
+	return backend.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Provisional: t.Provisional, Configs: b.topicEntries(b.Store.View(), cluster.Topic{Config: t.Config})}
 }
 
 // registerWait is how long a new topic waits for nodes that are there and not
@@ -191,8 +191,8 @@ func (b *Broker) clusterErrors(errs []error) []error {
 	return errs
 }
 
-// CreatePartitions implements kafka.Administration.
-func (b *Broker) CreatePartitions(ctx context.Context, specs []kafka.CreatePartitionsSpec, validateOnly bool) []error {
+// CreatePartitions implements backend.Administration.
+func (b *Broker) CreatePartitions(ctx context.Context, specs []backend.CreatePartitionsSpec, validateOnly bool) []error {
 	v, errs := b.Store.View(), make([]error, len(specs))
 	var names []cluster.TopicName
 	var at []int
@@ -224,17 +224,17 @@ func (b *Broker) CreatePartitions(ctx context.Context, specs []kafka.CreateParti
 }
 
 // checkGrowth refuses partitions that a topic can't have.
-func (b *Broker) checkGrowth(v *cluster.View, spec kafka.CreatePartitionsSpec) error {
+func (b *Broker) checkGrowth(v *cluster.View, spec backend.CreatePartitionsSpec) error {
 	t, ok := v.Topics.Lookup(spec.Topic)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}
 	if t.Mirror.Active() {
-		return kafka.Errorf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions at the source, or first run raftsman mirror promote %s.", spec.Topic, t.Mirror.Name)
+		return backend.Errorf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions at the source, or first run raftsman mirror promote %s.", spec.Topic, t.Mirror.Name)
 	}
 	for _, nodes := range spec.Assignments {
 		if len(nodes) != int(t.ReplicationFactor) {
-			return kafka.Errorf(kerr.InvalidReplicaAssignment,
+			return backend.Errorf(kerr.InvalidReplicaAssignment,
 				"The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 				len(nodes), t.ReplicationFactor)
 		}
@@ -249,7 +249,7 @@ func (b *Broker) InitProducerID(ctx context.Context) (int64, error) {
 	id, err := b.ProducerIDs.Take(ctx)
 	if err != nil {
 		// Clients ask a coordinator again when it is loading or away.
-		return 0, kafka.Errorf(kerr.CoordinatorLoadInProgress, "no producer id is available: %s", err.Error())
+		return 0, backend.Errorf(kerr.CoordinatorLoadInProgress, "no producer id is available: %s", err.Error())
 	}
 	return id, nil
 }

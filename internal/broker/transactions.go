@@ -17,19 +17,19 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/coordinator/transactions"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-var _ kafka.Transactions = (*Broker)(nil)
+var _ backend.Transactions = (*Broker)(nil)
 
-// TransactionCoordinator implements kafka.Transactions.
+// TransactionCoordinator implements backend.Transactions.
 func (b *Broker) TransactionCoordinator(ctx context.Context, id string) (int32, error) {
 	return b.findCoordinator(ctx, b.Transactions.Topic, id)
 }
 
-// InitTransactions implements kafka.Transactions.
-func (b *Broker) InitTransactions(ctx context.Context, by kafka.Transactor, timeout time.Duration) (txn.Producer, error) {
+// InitTransactions implements backend.Transactions.
+func (b *Broker) InitTransactions(ctx context.Context, by backend.Transactor, timeout time.Duration) (txn.Producer, error) {
 	c, err := b.Transactions.Of(by.ID)
 	if err != nil {
 		return txn.Nobody, err
@@ -37,8 +37,8 @@ func (b *Broker) InitTransactions(ctx context.Context, by kafka.Transactor, time
 	return c.Init(ctx, by.ID, by.Producer, timeout)
 }
 
-// AddToTransaction implements kafka.Transactions.
-func (b *Broker) AddToTransaction(ctx context.Context, by kafka.Transactor, partitions []txn.Partition) error {
+// AddToTransaction implements backend.Transactions.
+func (b *Broker) AddToTransaction(ctx context.Context, by backend.Transactor, partitions []txn.Partition) error {
 	c, err := b.Transactions.Of(by.ID)
 	if err != nil {
 		return err
@@ -46,8 +46,8 @@ func (b *Broker) AddToTransaction(ctx context.Context, by kafka.Transactor, part
 	return c.Add(ctx, by.ID, by.Producer, partitions, by.Connection)
 }
 
-// AddGroupToTransaction implements kafka.Transactions.
-func (b *Broker) AddGroupToTransaction(ctx context.Context, by kafka.Transactor, name string) error {
+// AddGroupToTransaction implements backend.Transactions.
+func (b *Broker) AddGroupToTransaction(ctx context.Context, by backend.Transactor, name string) error {
 	p, ok := b.offsetsPartition(name)
 	if !ok { // the producer may be the first to use a group
 		if _, err := b.GroupCoordinator(ctx, name); err != nil {
@@ -66,20 +66,20 @@ func (b *Broker) offsetsPartition(name string) (p txn.Partition, ok bool) {
 	return txn.Partition{Topic: coordinator.OffsetsTopic, TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}, true
 }
 
-// EndTransaction implements kafka.Transactions.
-func (b *Broker) EndTransaction(ctx context.Context, by kafka.Transactor, commit bool) (txn.Producer, error) {
+// EndTransaction implements backend.Transactions.
+func (b *Broker) EndTransaction(ctx context.Context, by backend.Transactor, commit bool) (txn.Producer, error) {
 	c, err := b.Transactions.Of(by.ID)
 	if err != nil {
 		return txn.Nobody, err
 	}
 	next, err := c.End(ctx, transactions.Ending{ID: by.ID, Producer: by.Producer, Commit: commit, Bump: by.V2, Connection: by.Connection})
 	if errors.Is(err, transactions.ErrSuperseded) {
-		err = kafka.ErrSuperseded
+		err = backend.ErrSuperseded
 	}
 	return next, err
 }
 
-// DescribeTransaction implements kafka.Transactions.
+// DescribeTransaction implements backend.Transactions.
 func (b *Broker) DescribeTransaction(ctx context.Context, id string) (txn.State, error) {
 	c, err := b.Transactions.Of(id)
 	if err != nil {
@@ -88,13 +88,13 @@ func (b *Broker) DescribeTransaction(ctx context.Context, id string) (txn.State,
 	return c.Describe(ctx, id)
 }
 
-// Enlist implements kafka.Transactions.
-func (b *Broker) Enlist(ctx context.Context, by kafka.Transactor, partitions []txn.Partition) (int64, error) {
+// Enlist implements backend.Transactions.
+func (b *Broker) Enlist(ctx context.Context, by backend.Transactor, partitions []txn.Partition) (int64, error) {
 	return b.Transactions.Enlist(ctx, transactions.Enlistment{ID: []byte(by.ID), Producer: by.Producer, Partitions: partitions, Add: by.V2})
 }
 
-// CommitInTransaction implements kafka.Transactions.
-func (b *Broker) CommitInTransaction(ctx context.Context, by kafka.Transactor, c kafka.GroupClient, req *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
+// CommitInTransaction implements backend.Transactions.
+func (b *Broker) CommitInTransaction(ctx context.Context, by backend.Transactor, c backend.GroupClient, req *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
 	p, _ := b.offsetsPartition(req.Group)
 	replica, here := b.Replicas.Get(peers.PartitionID{TopicID: p.TopicID, Index: p.Index})
 	if !here || !replica.Takes() {
@@ -112,7 +112,7 @@ func (b *Broker) CommitInTransaction(ctx context.Context, by kafka.Transactor, c
 	b.Coordinate(req.Group, c, group.TxnCommit{OffsetCommitRequest: req, Transaction: t}, b.vetoRefusedOffsets(by.ID, t.Number, done))
 }
 
-// AbortInPartition implements kafka.Transactions.
+// AbortInPartition implements backend.Transactions.
 func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error {
 	if m := b.Store.View().Topics.Get(p.Topic).Mirror; m.Active() && m.State != cluster.TopicSealed {
 		return kafkaError(partition.ErrMirrored)
@@ -125,7 +125,7 @@ func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, co
 	return kafkaError(err)
 }
 
-// ListTransactions implements kafka.Transactions.
+// ListTransactions implements backend.Transactions.
 func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, clientutil.Coverage, error) {
 	var mu sync.Mutex
 	var parts [][]txn.Summary
@@ -142,7 +142,7 @@ func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) boo
 	return slices.Concat(parts...), covered, err
 }
 
-// HoldCommits implements kafka.Transactions.
+// HoldCommits implements backend.Transactions.
 func (b *Broker) HoldCommits(ctx context.Context, h txn.Hold) (quiets []txn.Quiet, err error) {
 	var mu sync.Mutex
 	err = b.eachCoordinator(func(index int32, c *transactions.Coordinator) error {

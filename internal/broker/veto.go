@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // A client learns that a switch has refused a part of its transaction only once the rest cannot commit.
@@ -15,15 +15,15 @@ import (
 
 // vetoRefusedBatch wraps the callback of a transactional write. It does not ask whether the partition is still
 // sealed or mirrored, because that may have ended since the refusal.
-func (l localPartition) vetoRefusedBatch(w kafka.Write, done func(kafka.AppendResult)) func(kafka.AppendResult) {
-	return func(r kafka.AppendResult) {
+func (l localPartition) vetoRefusedBatch(w backend.Write, done func(backend.AppendResult)) func(backend.AppendResult) {
+	return func(r backend.AppendResult) {
 		if !errors.Is(r.Err, kerr.PolicyViolation) || l.p.Mirror().Generation() == 0 {
 			done(r)
 			return
 		}
 		l.transactions.Veto(*w.TransactionID, w.Number, func(err error) {
 			if err != nil {
-				r.Err = kafka.Errorf(kerr.NotEnoughReplicas, "%v; the transaction's coordinator is not available: %v", r.Err, err)
+				r.Err = backend.Errorf(kerr.NotEnoughReplicas, "%v; the transaction's coordinator is not available: %v", r.Err, err)
 			}
 			done(r)
 		})
@@ -42,7 +42,7 @@ func (b *Broker) vetoRefusedOffsets(id string, number int64, done func(kmsg.Resp
 			if err != nil {
 				code = kerr.CoordinatorLoadInProgress
 			}
-			done(nil, kafka.Errorf(code, "the transaction has offsets of a topic that is sealed for a switch"))
+			done(nil, backend.Errorf(code, "the transaction has offsets of a topic that is sealed for a switch"))
 		})
 	}
 }

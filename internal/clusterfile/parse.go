@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/suggest"
 	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -109,7 +109,7 @@ func (p *parser) once(entry field, id, hint string) {
 func (p *parser) topic(into map[string]topic, entry field) {
 	f := p.object(entry, "name", "partitions", "replication-factor", "config")
 	name := p.name(entry, f["name"])
-	if name != "" && p.check(f["name"], cluster.ValidateTopicName(name)) && kafka.InternalTopic(name) {
+	if name != "" && p.check(f["name"], cluster.ValidateTopicName(name)) && backend.InternalTopic(name) {
 		p.addf(entry.line, "%s is an internal topic, which the nodes manage: remove it", name)
 	}
 	hint := ` ("." and "_" count as the same)`

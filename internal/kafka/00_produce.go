@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
@@ -37,16 +38,6 @@ import (
 
 const produceKey = 0
 
-// AcksAll is acks=all in a Produce request.
-const AcksAll int16 = -1
-
-// ErrUnknownProducer asks an idempotent producer to send its unacknowledged batches again,
-// in order. All clients do that for this code; UNKNOWN_PRODUCER_ID is fatal to several.
-var ErrUnknownProducer = Errorf(kerr.NotEnoughReplicas, "%s", UnknownProducerMessage)
-
-// UnknownProducerMessage is the message of ErrUnknownProducer in a response.
-const UnknownProducerMessage = "the partition has no earlier batch of this producer: send again, from the oldest batch that is not acknowledged"
-
 // Offsets of fields in a record batch, magic 2.
 const (
 	batchLengthAt     = 8 // counts what follows it
@@ -66,15 +57,15 @@ const (
 const keptWhole = 64
 
 var (
-	errOldProduce = Errorf(kerr.UnsupportedVersion, "produce below version 3 is not supported: message formats before magic 2")
-	errNoBatch    = Errorf(kerr.InvalidRecord, "a partition must have one record batch, this one has none")
-	errBatches    = Errorf(kerr.InvalidRecord, "a partition must have exactly one record batch, this one has more")
-	errBaseOffset = Errorf(kerr.InvalidRecord, "the base offset of a record batch must be 0: the broker gives offsets")
-	errControl    = Errorf(kerr.InvalidRecord, "clients must not write control records")
-	errTxnBatch   = Errorf(kerr.InvalidTxnState, "a transactional batch needs a transactional id in its request")
-	errZstd       = Errorf(kerr.UnsupportedCompressionType, "zstd needs produce version 7")
-	errTruncBatch = Errorf(kerr.InvalidRecord, "record batch is truncated")
-	errLength     = Errorf(kerr.CorruptMessage, "the length of the record batch is below that of its header")
+	errOldProduce = backend.Errorf(kerr.UnsupportedVersion, "produce below version 3 is not supported: message formats before magic 2")
+	errNoBatch    = backend.Errorf(kerr.InvalidRecord, "a partition must have one record batch, this one has none")
+	errBatches    = backend.Errorf(kerr.InvalidRecord, "a partition must have exactly one record batch, this one has more")
+	errBaseOffset = backend.Errorf(kerr.InvalidRecord, "the base offset of a record batch must be 0: the broker gives offsets")
+	errControl    = backend.Errorf(kerr.InvalidRecord, "clients must not write control records")
+	errTxnBatch   = backend.Errorf(kerr.InvalidTxnState, "a transactional batch needs a transactional id in its request")
+	errZstd       = backend.Errorf(kerr.UnsupportedCompressionType, "zstd needs produce version 7")
+	errTruncBatch = backend.Errorf(kerr.InvalidRecord, "record batch is truncated")
+	errLength     = backend.Errorf(kerr.CorruptMessage, "the length of the record batch is below that of its header")
 )
 
 // produceOp is a Produce request under way.
@@ -96,7 +87,7 @@ type produceOp struct {
 type producePart struct {
 	topic string
 	done  bool
-	res   AppendResult
+	res   backend.AppendResult
 }
 
 func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequest) {
@@ -145,7 +136,7 @@ func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequ
 	queues.flush()
 	op.enlist(ctx, checked)
 	op.arm()
-	op.settle(-1, AppendResult{}) // the one in left that kept the answer back
+	op.settle(-1, backend.AppendResult{}) // the one in left that kept the answer back
 }
 
 // refusal is the error that concerns the whole request, if any.
@@ -161,24 +152,24 @@ func (op *produceOp) refusal() error {
 	return nil
 }
 
-func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) (TopicInfo, error) {
+func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) (backend.TopicInfo, error) {
 	if version >= 13 {
 		info, ok := s.backend.TopicSummaryByID(t.TopicID)
 		if !ok {
-			return TopicInfo{}, kerr.UnknownTopicID
+			return backend.TopicInfo{}, kerr.UnknownTopicID
 		}
 		return writable(info)
 	}
 	info, ok := s.backend.TopicSummary(t.Topic)
 	if !ok {
-		return TopicInfo{Name: t.Topic}, kerr.UnknownTopicOrPartition
+		return backend.TopicInfo{Name: t.Topic}, kerr.UnknownTopicOrPartition
 	}
 	return writable(info)
 }
 
 // writable refuses topics that clients can only read.
-func writable(info TopicInfo) (TopicInfo, error) {
-	if InternalTopic(info.Name) {
+func writable(info backend.TopicInfo) (backend.TopicInfo, error) {
+	if backend.InternalTopic(info.Name) {
 		return info, errInternalTopic(info.Name)
 	}
 	if config.IsRegistry(info.Name, info.Config) {
@@ -188,8 +179,8 @@ func writable(info TopicInfo) (TopicInfo, error) {
 }
 
 // check returns the partition for a batch, or settles the batch with an error.
-func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceRequestTopicPartition) Partition {
-	var part Partition
+func (op *produceOp) check(i int, info *backend.TopicInfo, err error, p *kmsg.ProduceRequestTopicPartition) backend.Partition {
+	var part backend.Partition
 	if err == nil {
 		part, err = op.s.partition(info.Name, p.Partition)
 	}
@@ -204,7 +195,7 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 		err = errTxnBatch
 	}
 	if err != nil {
-		op.settle(i, AppendResult{Err: err})
+		op.settle(i, backend.AppendResult{Err: err})
 		return nil
 	}
 	op.trace.begin(i, info.Name, p)
@@ -214,16 +205,16 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 	return part
 }
 
-func (op *produceOp) append(ctx context.Context, i int, part Partition, batch []byte, number int64, queues *unflushed) {
+func (op *produceOp) append(ctx context.Context, i int, part backend.Partition, batch []byte, number int64, queues *unflushed) {
 	if !op.awaitRoom(ctx, part, queues) {
-		op.settle(i, AppendResult{Err: kerr.RequestTimedOut})
+		op.settle(i, backend.AppendResult{Err: kerr.RequestTimedOut})
 		return
 	}
 	// The batch aliases the request until it is committed or refused, also when
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	queues.add(part.Append(Write{Batch: batch, Acks: op.req.Acks, Number: number, TransactionID: op.req.TransactionID, Creator: op.x.creator()}, func(res AppendResult) {
+	queues.add(part.Append(backend.Write{Batch: batch, Acks: op.req.Acks, Number: number, TransactionID: op.req.TransactionID, Creator: op.x.creator()}, func(res backend.AppendResult) {
 		op.settle(i, res)
 		l.drop()
 	}))
@@ -239,9 +230,9 @@ func checkBatch(b []byte, version int16, limit int) error {
 		return errTruncBatch
 	}
 	if magic := b[batchMagicAt]; magic < 2 {
-		return Errorf(kerr.InvalidRecord, "magic %d is not supported, only 2", magic)
+		return backend.Errorf(kerr.InvalidRecord, "magic %d is not supported, only 2", magic)
 	} else if magic > 2 {
-		return Errorf(kerr.CorruptMessage, "magic %d is not known", magic)
+		return backend.Errorf(kerr.CorruptMessage, "magic %d is not known", magic)
 	}
 	if len(b) < batchHeader {
 		return errTruncBatch
@@ -257,7 +248,7 @@ func checkBatch(b []byte, version int16, limit int) error {
 	case length < int64(len(b)):
 		return errBatches
 	case len(b) > limit:
-		return Errorf(kerr.MessageTooLarge, "record batch of %d bytes, max.message.bytes is %d", len(b), limit)
+		return backend.Errorf(kerr.MessageTooLarge, "record batch of %d bytes, max.message.bytes is %d", len(b), limit)
 	case attributes&codecMask == codecZstd && version < 7:
 		return errZstd
 	case attributes&control != 0:
@@ -267,7 +258,7 @@ func checkBatch(b []byte, version int16, limit int) error {
 }
 
 // settle records the outcome of partition i and answers when it was the last.
-func (op *produceOp) settle(i int, res AppendResult) {
+func (op *produceOp) settle(i int, res backend.AppendResult) {
 	op.mu.Lock()
 	if op.over || i >= 0 && op.parts[i].done { // once: it may have been diverted before
 		op.mu.Unlock()
@@ -313,7 +304,7 @@ func (op *produceOp) expire() {
 	op.over = true
 	for i := range op.parts {
 		if p := &op.parts[i]; !p.done {
-			p.res = AppendResult{Err: kerr.RequestTimedOut}
+			p.res = backend.AppendResult{Err: kerr.RequestTimedOut}
 		}
 	}
 	op.mu.Unlock()
@@ -326,7 +317,7 @@ func (op *produceOp) finish() {
 		if err := op.parts[i].res.Err; err != nil {
 			op.s.partitionFailed(op.x, op.parts[i].topic, err)
 			if op.req.Acks == 0 {
-				op.x.conn.hangUp(Errorf(kerr.NetworkException, "produce with acks=0 failed: %v", err))
+				op.x.conn.hangUp(backend.Errorf(kerr.NetworkException, "produce with acks=0 failed: %v", err))
 				break
 			}
 		}

@@ -1,14 +1,18 @@
 package kafka
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
+)
 
 // unflushed is a set of queues with batches of one request. It flushes them early when it is full.
 type unflushed struct {
-	queues [32]Flusher
+	queues [32]backend.Flusher
 	n      int
 }
 
-func (u *unflushed) add(queue Flusher) {
+func (u *unflushed) add(queue backend.Flusher) {
 	if queue == nil || slices.Contains(u.queues[:u.n], queue) {
 		return
 	}

@@ -5,18 +5,13 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
-
-// Congestible is a Partition that can ask producers to wait.
-type Congestible interface {
-	// Congested reports whether earlier batches must be stored before the next Append. It does not block.
-	Congested() bool
-}
 
 // awaitRoom waits in the connection's reader, for the request's timeout at most. A refusal would lose the
 // records of a producer that does not retry, and reorder those of one that is not idempotent.
-func (op *produceOp) awaitRoom(ctx context.Context, part Partition, queues *unflushed) bool {
-	c, ok := part.(Congestible)
+func (op *produceOp) awaitRoom(ctx context.Context, part backend.Partition, queues *unflushed) bool {
+	c, ok := part.(backend.Congestible)
 	if !ok || !c.Congested() {
 		return true
 	}

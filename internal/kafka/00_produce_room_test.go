@@ -5,11 +5,13 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // congested is so until it is flushed.
 type congested struct {
-	Partition
+	backend.Partition
 	flushed bool
 }
 

@@ -7,18 +7,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
 
 // enlistPatience bounds the wait for a transaction's coordinator.
 const enlistPatience = 5 * time.Second
 
-var errTwoProducers = Errorf(kerr.InvalidProducerIDMapping, "the transactional batches of a request must have one producer")
+var errTwoProducers = backend.Errorf(kerr.InvalidProducerIDMapping, "the transactional batches of a request must have one producer")
 
 // checkedBatch is a batch of a transactional request that waits for its transaction's number.
 type checkedBatch struct {
 	index   int // in produceOp.parts
-	part    Partition
+	part    backend.Partition
 	records record.Batch
 	number  int64
 	err     error
@@ -28,7 +29,7 @@ type checkedBatch struct {
 // is not open yet it asks the coordinator. It waits in the reader, which keeps the connection's
 // batches in order.
 func (op *produceOp) enlist(ctx context.Context, batches []checkedBatch) {
-	var by Transactor
+	var by backend.Transactor
 	var missing []txn.Partition
 	found := false
 	for i := range batches {
@@ -54,14 +55,14 @@ func (op *produceOp) enlist(ctx context.Context, batches []checkedBatch) {
 			b.number, b.err = number, err
 		}
 		if b.err != nil {
-			op.settle(b.index, AppendResult{Err: b.err})
+			op.settle(b.index, backend.AppendResult{Err: b.err})
 		} else {
 			op.append(ctx, b.index, b.part, b.records, b.number, &queues)
 		}
 	}
 }
 
-func (op *produceOp) number(ctx context.Context, by Transactor, partitions []txn.Partition) (int64, error) {
+func (op *produceOp) number(ctx context.Context, by backend.Transactor, partitions []txn.Partition) (int64, error) {
 	if len(partitions) == 0 {
 		return 0, nil
 	}
@@ -69,7 +70,7 @@ func (op *produceOp) number(ctx context.Context, by Transactor, partitions []txn
 	defer cancel()
 	number, err := op.s.opts.Transactions.Enlist(ctx, by, partitions)
 	if unavailable(err) { // every client retries this code
-		err = Errorf(kerr.NotEnoughReplicas, "the transaction's coordinator is not available: %v", err)
+		err = backend.Errorf(kerr.NotEnoughReplicas, "the transaction's coordinator is not available: %v", err)
 	}
 	return number, err
 }

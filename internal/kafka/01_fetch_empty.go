@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
 
@@ -20,7 +21,7 @@ const emptyPause = 100 * time.Millisecond
 
 // readOnToRecord extends p.data, which is the result of r, until it has a record from the client's offset on. If a
 // read fails, the client gets what there is. Its next fetch then meets the failure.
-func (p *fetchPart) readOnToRecord(r Reading, mostBytes int) {
+func (p *fetchPart) readOnToRecord(r backend.Reading, mostBytes int) {
 	if beginsWithRecordFrom(p.data, p.offset) {
 		return
 	}
@@ -43,9 +44,9 @@ func (p *fetchPart) readOnToRecord(r Reading, mostBytes int) {
 }
 
 // readLater returns the batches of a further read, or nil if there are none now.
-func (p *fetchPart) readLater(r Reading) Data {
+func (p *fetchPart) readLater(r backend.Reading) backend.Data {
 	data, offsets, err := p.part.Read(r)
-	p.pending = errors.Is(err, ErrPending)
+	p.pending = errors.Is(err, backend.ErrPending)
 	if err == nil || p.pending {
 		p.offsets = offsets
 	}
@@ -58,7 +59,7 @@ func (p *fetchPart) readLater(r Reading) Data {
 
 // beginsWithRecordFrom reports whether the first header proves that there is a record at offset or later. That is the
 // rule, so it reads nothing else.
-func beginsWithRecordFrom(d Data, offset int64) bool {
+func beginsWithRecordFrom(d backend.Data, offset int64) bool {
 	first := record.Batch(d.Bytes()[0])
 	return len(first) >= record.BatchHeaderLen && countsBeyond(first, offset)
 }
@@ -70,7 +71,7 @@ func countsBeyond(header record.Batch, offset int64) bool {
 }
 
 // findRecordFrom reports whether d has a record or marker at offset or later, and whether it has none at all.
-func findRecordFrom(d Data, offset int64) (found, empty bool) {
+func findRecordFrom(d backend.Data, offset int64) (found, empty bool) {
 	var straddling record.Batch // begins below offset, and has lost records
 	for rest := bytes.Join(d.Bytes(), nil); len(rest) > 0; {
 		b, after, err := record.NextBatch(rest)
@@ -94,18 +95,18 @@ func findRecordFrom(d Data, offset int64) (found, empty bool) {
 
 // dataRun is the Data of consecutive reads, of which only the last has records for the client.
 type dataRun struct {
-	reads  []Data
+	reads  []backend.Data
 	pieces [][]byte
 	size   int
 }
 
-func (r *dataRun) add(d Data) {
+func (r *dataRun) add(d backend.Data) {
 	r.reads = append(r.reads, d)
 	r.pieces = append(r.pieces, d.Bytes()...)
 	r.size += d.Len()
 }
 
-func (r *dataRun) last() Data                { return r.reads[len(r.reads)-1] }
+func (r *dataRun) last() backend.Data        { return r.reads[len(r.reads)-1] }
 func (r *dataRun) Bytes() [][]byte           { return r.pieces }
 func (r *dataRun) Len() int                  { return r.size }
 func (r *dataRun) Next() int64               { return r.last().Next() }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -84,11 +85,11 @@ func TestEmptyBatchBeforeADownload(t *testing.T) {
 	c := r.dial()
 	req := fetchReq("t", [16]byte{}, 0, 0)
 	req.MaxBytes = 1
-	for _, result := range []error{ErrPending, kerr.KafkaStorageError} {
+	for _, result := range []error{backend.ErrPending, kerr.KafkaStorageError} {
 		cold.setCold(1, result)
 		wantLayouts(t, ask[*kmsg.FetchResponse](c, req, 12), "e")
 	}
-	cold.setCold(1, ErrPending)
+	cold.setCold(1, backend.ErrPending)
 	req.MaxWaitMillis = 300_000
 	id := c.send(req, 12)
 	testwait.True(t, "the fetch to park", func() bool { return cold.watched() == 1 })

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
 
@@ -60,7 +61,7 @@ func (op *fetchOp) encodePartition(e *encoder, p *fetchPart) {
 	v, o, err := op.x.version, p.offsets, p.failure()
 	if err != nil {
 		op.s.partitionFailed(op.x, p.topic.name, err)
-		o = Offsets{Start: -1, HighWatermark: -1, LastStable: -1}
+		o = backend.Offsets{Start: -1, HighWatermark: -1, LastStable: -1}
 	}
 	code := codeOf(err)
 	if v < 6 && code == kerr.KafkaStorageError.Code { // as in Kafka: older clients do not retry it

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // fetchTopic is a topic as a client named it; its partitions share it.
@@ -73,15 +75,15 @@ type fetchPart struct {
 	lastEpoch int32 // of what it read last; below 0: unknown
 	committed bool  // it reads with readCommitted
 
-	part    Partition
+	part    backend.Partition
 	refused error // why there is nothing to read: no part
 
 	// What the last pass found.
 	err       error
-	offsets   Offsets
-	data      Data // nil or not empty
-	leading   bool // as a leader, not as a follower
-	divergent bool // the client's log leaves ours at the end of an epoch
+	offsets   backend.Offsets
+	data      backend.Data // nil or not empty
+	leading   bool         // as a leader, not as a follower
+	divergent bool         // the client's log leaves ours at the end of an epoch
 	endEpoch  int32
 	end       int64
 	preferred int32 // the broker to read from instead; -1 for none
@@ -116,7 +118,7 @@ func (p *fetchPart) ask(rp *kmsg.FetchRequestTopicPartition) {
 // resolve finds the partition.
 func (p *fetchPart) resolve(s *Server, round uint32) {
 	err := p.topic.resolve(s, round)
-	var part Partition
+	var part backend.Partition
 	if err == nil {
 		part, err = s.partition(p.topic.name, p.index)
 	}
@@ -151,7 +153,7 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	p.err, p.data, p.divergent, p.leading, p.preferred, p.quiet = nil, nil, false, true, -1, false
 	p.committed = op.req.IsolationLevel == readCommitted
 	p.empty = false
-	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Room: op.askRoom, Committed: p.committed}
+	reading := backend.Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Room: op.askRoom, Committed: p.committed}
 	// A backup asks for offsets N and N-1 together, and takes records for N-1 alone as proof of the end.
 	if p.pending = op.missed != nil && op.missed[topicPartition{p.topic.name, p.index}]; p.pending {
 		reading.MaxBytes, reading.MinOne = 0, false
@@ -174,7 +176,7 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 		p.leading, reading.Follower = false, true
 		p.data, p.offsets, p.err = p.part.Read(reading)
 	}
-	if p.err != nil && errors.Is(p.err, ErrPending) {
+	if p.err != nil && errors.Is(p.err, backend.ErrPending) {
 		if op.missed == nil {
 			op.missed = make(map[topicPartition]bool)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -144,7 +145,7 @@ func (s *Server) awaitNamed(ctx context.Context, topics []string) {
 // neverLed says whether a topic has a partition of which no leader was ever heard.
 func (s *Server) neverLed(topic string) bool {
 	t, ok := s.backend.Topic(topic)
-	return ok && slices.ContainsFunc(t.Partitions, func(p PartitionInfo) bool { return p.Unled })
+	return ok && slices.ContainsFunc(t.Partitions, func(p backend.PartitionInfo) bool { return p.Unled })
 }
 
 // names are the topics that are asked for by name.
@@ -186,7 +187,7 @@ func (s *Server) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic, live l
 	return rt
 }
 
-func describeTopic(t TopicInfo, live live) kmsg.MetadataResponseTopic {
+func describeTopic(t backend.TopicInfo, live live) kmsg.MetadataResponseTopic {
 	rt := kmsg.NewMetadataResponseTopic()
 	rt.Topic, rt.TopicID, rt.IsInternal = kmsg.StringPtr(t.Name), t.ID, t.Internal
 	rt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
@@ -217,13 +218,7 @@ func validTopic(name string) bool {
 	return true
 }
 
-// InternalTopic says whether a topic is the system's: it is made, written and
-// changed by it, never because a client asked for it. Clients may read it.
-func InternalTopic(name string) bool {
-	return name == "__consumer_offsets" || name == "__transaction_state"
-}
-
 // errInternalTopic refuses what clients must not do with an internal topic.
 func errInternalTopic(name string) error {
-	return Errorf(kerr.InvalidTopicException, "%s is an internal topic: clients can only read it", name)
+	return backend.Errorf(kerr.InvalidTopicException, "%s is an internal topic: clients can only read it", name)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -86,7 +87,7 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 	var unknown []string
 	tried := make(map[string]error)
 	for _, name := range names {
-		if _, twice := tried[name]; twice || !validTopic(name) || InternalTopic(name) || s.reservedForRegistry(name) {
+		if _, twice := tried[name]; twice || !validTopic(name) || backend.InternalTopic(name) || s.reservedForRegistry(name) {
 			continue
 		}
 		if _, ok := s.backend.Topic(name); ok {
@@ -143,9 +144,9 @@ func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) [
 	ctx, cancel := context.WithTimeout(budget.WithCreator(ctx, x.creator()), s.opts.Limits.ProduceTimeout)
 	defer cancel()
 	defaults := s.backend.Defaults()
-	specs := make([]CreateTopicSpec, len(names))
+	specs := make([]backend.CreateTopicSpec, len(names))
 	for i, name := range names {
-		specs[i] = CreateTopicSpec{Name: name, Partitions: defaults.Partitions, ReplicationFactor: defaults.ReplicationFactor, Automatic: true}
+		specs[i] = backend.CreateTopicSpec{Name: name, Partitions: defaults.Partitions, ReplicationFactor: defaults.ReplicationFactor, Automatic: true}
 	}
 	errs := make([]error, len(names))
 	for i, made := range s.backend.CreateTopics(ctx, specs) {

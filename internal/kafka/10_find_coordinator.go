@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // FindCoordinator (key 10), versions 0-6
@@ -24,7 +26,7 @@ const (
 	coordinatorTransaction = 1
 )
 
-var errNoSuchKind = Errorf(kerr.InvalidRequest, "coordinators of this kind are not supported")
+var errNoSuchKind = backend.Errorf(kerr.InvalidRequest, "coordinators of this kind are not supported")
 
 func (s *Server) findCoordinator(ctx context.Context, x *exchange, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.MetadataWait)
@@ -47,8 +49,8 @@ func (s *Server) findCoordinator(ctx context.Context, x *exchange, req *kmsg.Fin
 }
 
 // coordinatorOf finds the coordinator of a key and its address.
-func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (Broker, error) {
-	none := Broker{ID: -1, Port: -1}
+func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (backend.Broker, error) {
+	none := backend.Broker{ID: -1, Port: -1}
 	node, err := int32(-1), errNoSuchKind
 	switch kind {
 	case coordinatorGroup:
@@ -65,7 +67,7 @@ func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key 
 	}
 	b, ok := s.live(x.conn.listener)[node]
 	if !ok {
-		return none, Errorf(kerr.CoordinatorNotAvailable, "the coordinator, node %d, can't be reached", node)
+		return none, backend.Errorf(kerr.CoordinatorNotAvailable, "the coordinator, node %d, can't be reached", node)
 	}
 	return b, nil
 }

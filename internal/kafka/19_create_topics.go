@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -40,7 +41,7 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 		named[req.Topics[i].Topic]++
 	}
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	var specs []CreateTopicSpec
+	var specs []backend.CreateTopicSpec
 	var at []int // their places in the response
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -52,14 +53,14 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Topic, -1, -1
 		spec, err := s.createSpec(t)
 		if _, exists := s.backend.Topic(t.Topic); exists && err != nil {
-			err = Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.Topic)
+			err = backend.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.Topic)
 		}
 		if times > 1 {
 			named[t.Topic] = 0
-			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
+			err = backend.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if len(req.Topics) > maxCreate {
-			err = Errorf(kerr.PolicyViolation, "%d topics in one request, at most %d are allowed.", len(req.Topics), maxCreate)
+			err = backend.Errorf(kerr.PolicyViolation, "%d topics in one request, at most %d are allowed.", len(req.Topics), maxCreate)
 		}
 		if err == nil && (s.reservedForRegistry(t.Topic) || config.IsRegistry(t.Topic, spec.Config)) {
 			err = x.authorizeRegistry()
@@ -120,20 +121,20 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 }
 
 // createSpec checks a topic to create and fills in defaults.
-func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (CreateTopicSpec, error) {
-	spec := CreateTopicSpec{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
+func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (backend.CreateTopicSpec, error) {
+	spec := backend.CreateTopicSpec{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
 	if err := checkTopicName(t.Topic); err != nil {
 		return spec, err
 	}
-	if InternalTopic(t.Topic) {
+	if backend.InternalTopic(t.Topic) {
 		return spec, errInternalTopic(t.Topic)
 	}
 	if t.Topic == metadataTopic {
-		return spec, Errorf(kerr.InvalidRequest, "The name %s is reserved for Kafka's metadata log.", t.Topic)
+		return spec, backend.Errorf(kerr.InvalidRequest, "The name %s is reserved for Kafka's metadata log.", t.Topic)
 	}
 	for _, c := range t.Configs {
 		if c.Value == nil {
-			return spec, Errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
+			return spec, backend.Errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
 		}
 		if spec.Config == nil {
 			spec.Config = make(map[string]string, len(t.Configs))
@@ -148,34 +149,34 @@ func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (CreateTopicSpec, 
 	case spec.ReplicationFactor == -1:
 		spec.ReplicationFactor = defaults.ReplicationFactor
 	case spec.ReplicationFactor < 1:
-		return spec, Errorf(kerr.InvalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
+		return spec, backend.Errorf(kerr.InvalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
 	}
 	switch {
 	case spec.Partitions == -1:
 		spec.Partitions = defaults.Partitions
 	case spec.Partitions < 1:
-		return spec, Errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+		return spec, backend.Errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	return spec, nil
 }
 
 // explicitAssignment checks the replicas that a client chose, and orders them
 // by partition.
-func explicitAssignment(spec *CreateTopicSpec, t *kmsg.CreateTopicsRequestTopic) error {
+func explicitAssignment(spec *backend.CreateTopicSpec, t *kmsg.CreateTopicsRequestTopic) error {
 	if t.ReplicationFactor != -1 {
-		return Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return backend.Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	}
 	if t.NumPartitions != -1 {
-		return Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return backend.Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
 	}
 	n := len(t.ReplicaAssignment)
 	spec.Assignments = make([][]int32, n)
 	for _, a := range t.ReplicaAssignment {
 		if a.Partition < 0 || int(a.Partition) >= n {
-			return Errorf(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return backend.Errorf(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
 		if spec.Assignments[a.Partition] != nil {
-			return Errorf(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+			return backend.Errorf(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}
 		if err := checkReplicas(a.Replicas); err != nil {
 			return err
@@ -194,22 +195,22 @@ func checkReplicas(replicas []int32) error {
 	sorted := slices.Sorted(slices.Values(replicas))
 	switch {
 	case len(sorted) == 0:
-		return Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
+		return backend.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	case len(sorted) > 1<<15-1:
-		return Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes %d replicas.", len(sorted))
+		return backend.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes %d replicas.", len(sorted))
 	case sorted[0] < 0:
-		return Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", sorted[0])
+		return backend.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", sorted[0])
 	}
 	for i := 1; i < len(sorted); i++ {
 		if sorted[i] == sorted[i-1] {
-			return Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", sorted[i])
+			return backend.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", sorted[i])
 		}
 	}
 	return nil
 }
 
 func inconsistent(have, want int) error {
-	return Errorf(kerr.InvalidReplicaAssignment,
+	return backend.Errorf(kerr.InvalidReplicaAssignment,
 		"The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).", have, want)
 }
 
@@ -217,13 +218,13 @@ func inconsistent(have, want int) error {
 func checkTopicName(name string) error {
 	switch {
 	case name == "":
-		return Errorf(kerr.InvalidTopicException, "Topic name is invalid: the empty string is not allowed")
+		return backend.Errorf(kerr.InvalidTopicException, "Topic name is invalid: the empty string is not allowed")
 	case name == "." || name == "..":
-		return Errorf(kerr.InvalidTopicException, "Topic name is invalid: '.' or '..' is not allowed")
+		return backend.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '.' or '..' is not allowed")
 	case len(name) > 249:
-		return Errorf(kerr.InvalidTopicException, "Topic name is invalid: the length of '%s' is longer than the max allowed length 249", name)
+		return backend.Errorf(kerr.InvalidTopicException, "Topic name is invalid: the length of '%s' is longer than the max allowed length 249", name)
 	case !validTopic(name):
-		return Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
+		return backend.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DeleteTopics (key 20), versions 0-6
@@ -33,7 +34,7 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &previewed}}
 	}
 	resp := kmsg.NewPtrDeleteTopicsResponse()
-	var infos []TopicInfo
+	var infos []backend.TopicInfo
 	var at []int // their places in the response
 	named := make(map[[16]byte]int, len(topics))
 	for _, t := range topics {
@@ -56,9 +57,9 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 				continue
 			}
 			rt.Topic, rt.TopicID = &info.Name, info.ID
-			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
+			err = backend.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
-		if err == nil && InternalTopic(info.Name) {
+		if err == nil && backend.InternalTopic(info.Name) {
 			err = errInternalTopic(info.Name)
 		}
 		if err == nil && s.refuseRegistry(info.Name) != nil {
@@ -100,21 +101,21 @@ func deletionCode(err error, version int16) int16 {
 }
 
 // namedTopic finds a topic by its name, or by its id without one.
-func (s *Server) namedTopic(name *string, id [16]byte) (TopicInfo, error) {
+func (s *Server) namedTopic(name *string, id [16]byte) (backend.TopicInfo, error) {
 	switch {
 	case name == nil && id == [16]byte{}:
-		return TopicInfo{}, Errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+		return backend.TopicInfo{}, backend.Errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 	case name == nil:
 		if info, ok := s.backend.TopicByID(id); ok {
 			return info, nil
 		}
-		return TopicInfo{}, kerr.UnknownTopicID
+		return backend.TopicInfo{}, kerr.UnknownTopicID
 	case id != [16]byte{}:
-		return TopicInfo{}, Errorf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+		return backend.TopicInfo{}, backend.Errorf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 	default:
 		if info, ok := s.backend.Topic(*name); ok {
 			return info, nil
 		}
-		return TopicInfo{}, kerr.UnknownTopicOrPartition
+		return backend.TopicInfo{}, kerr.UnknownTopicOrPartition
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DeleteRecords (key 21), versions 0-2 (KIP-107)
@@ -58,7 +59,7 @@ func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string,
 	if err == nil && p.Offset < -1 {
 		err = kerr.OffsetOutOfRange
 	}
-	if err == nil && InternalTopic(topic) {
+	if err == nil && backend.InternalTopic(topic) {
 		err = errInternalTopic(topic)
 	}
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -22,7 +23,7 @@ import (
 // asks for a higher epoch: a new id is as good, and nobody need know the old.
 // A transactional id goes to its coordinator, which fences the previous producer.
 
-var errHalfProducer = Errorf(kerr.InvalidRequest, "give both a producer id and an epoch, or neither")
+var errHalfProducer = backend.Errorf(kerr.InvalidRequest, "give both a producer id and an epoch, or neither")
 
 func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()

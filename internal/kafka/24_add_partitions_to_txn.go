@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // AddPartitionsToTxn (key 24), versions 0-5
@@ -50,7 +51,7 @@ func (s *Server) addPartitions(ctx context.Context, x *exchange, req *kmsg.AddPa
 	var partitions []txn.Partition
 	for i := 0; i < len(req.Topics) && err == nil; i++ {
 		t := &req.Topics[i]
-		_, internal := writable(TopicInfo{Name: t.Topic})
+		_, internal := writable(backend.TopicInfo{Name: t.Topic})
 		denied := cmp.Or(x.topic(t.Topic), internal)
 		for _, index := range t.Partitions {
 			p, unknown := s.txnPartition(t.Topic, index)

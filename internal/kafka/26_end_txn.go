@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // EndTxn (key 26), versions 0-5
@@ -26,7 +27,7 @@ func (s *Server) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTxnReques
 	if err == nil {
 		next, err = s.opts.Transactions.EndTransaction(ctx, x.transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch), req.Commit)
 	}
-	if errors.Is(err, ErrSuperseded) {
+	if errors.Is(err, backend.ErrSuperseded) {
 		x.conn.abort(err)
 		return nil
 	}

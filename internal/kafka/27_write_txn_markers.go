@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -18,7 +19,7 @@ import (
 // An operator aborts a producer's open transaction in single partitions, for one that its
 // coordinator has lost. Coordinators do not use this API, so it commits nothing.
 
-var errCommitMarker = Errorf(kerr.InvalidRequest, "only a transaction's coordinator can commit it")
+var errCommitMarker = backend.Errorf(kerr.InvalidRequest, "only a transaction's coordinator can commit it")
 
 func (s *Server) writeTxnMarkers(ctx context.Context, x *exchange, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	refused := x.hasTransactions()

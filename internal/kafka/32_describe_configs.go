@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -26,7 +27,7 @@ import (
 
 func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	seen := make(once[ConfigResource])
+	seen := make(once[backend.ConfigResource])
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		rr := kmsg.NewDescribeConfigsResponseResource()
@@ -46,7 +47,7 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 		}
 		s.unexpected(x, r.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
-		if err == nil && resource.Type == ConfigTopic && clientutil.AsksForFactor(req) {
+		if err == nil && resource.Type == backend.ConfigTopic && clientutil.AsksForFactor(req) {
 			if t, ok := s.backend.TopicSummary(resource.Name); ok {
 				clientutil.SetFactor(&rr, clientutil.Factor{Replicas: int(t.Factor), Provisional: t.Provisional})
 			}
@@ -72,7 +73,7 @@ func checkValueLengths(configs []kmsg.DescribeConfigsResponseResourceConfig) err
 			values = append(values, synonym.Value)
 		}
 		if slices.ContainsFunc(values, func(v *string) bool { return v != nil && len(*v) > MaxString }) {
-			return Errorf(kerr.InvalidConfig, "the value of %s exceeds the Kafka protocol's limit of %d bytes: set a shorter one, or delete it", c.Name, MaxString)
+			return backend.Errorf(kerr.InvalidConfig, "the value of %s exceeds the Kafka protocol's limit of %d bytes: set a shorter one, or delete it", c.Name, MaxString)
 		}
 	}
 	return nil

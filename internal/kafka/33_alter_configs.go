@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -30,7 +31,7 @@ func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterC
 		rr := kmsg.NewAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
 		err := cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName))
-		change := ConfigChange{Change: config.Change{Replace: true}, MayDescribe: s.describer(x)}
+		change := backend.ConfigChange{Change: config.Change{Replace: true}, MayDescribe: s.describer(x)}
 		for _, c := range r.Configs {
 			op, refused := configOp(r.ResourceType, config.Set, c.Name, c.Value)
 			change.Ops, err = append(change.Ops, op), cmp.Or(err, refused)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // AlterReplicaLogDirs (key 34), versions 0-2 (KIP-113)
@@ -18,9 +20,9 @@ import (
 // has is REPLICA_NOT_AVAILABLE, unless it is being reassigned to this node.
 
 func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
-	in := make(map[string]map[TopicPartition]bool) // the replicas of each directory
+	in := make(map[string]map[backend.TopicPartition]bool) // the replicas of each directory
 	for _, d := range s.backend.LogDirs() {
-		in[d.Path] = make(map[TopicPartition]bool, len(d.Replicas))
+		in[d.Path] = make(map[backend.TopicPartition]bool, len(d.Replicas))
 		for _, r := range d.Replicas {
 			in[d.Path][r.TopicPartition] = true
 		}
@@ -50,7 +52,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.A
 			for _, index := range d.Topics[j].Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				rp.Partition = index
-				rp.ErrorCode = codeOf(cmp.Or(denied, s.inLogDir(in, d.Dir, TopicPartition{name, index})))
+				rp.ErrorCode = codeOf(cmp.Or(denied, s.inLogDir(in, d.Dir, backend.TopicPartition{Topic: name, Index: index})))
 				resp.Topics[place].Partitions = append(resp.Topics[place].Partitions, rp)
 			}
 		}
@@ -59,7 +61,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.A
 }
 
 // inLogDir says why a replica can't be moved to a directory; nil: it is there.
-func (s *Server) inLogDir(in map[string]map[TopicPartition]bool, dir string, p TopicPartition) error {
+func (s *Server) inLogDir(in map[string]map[backend.TopicPartition]bool, dir string, p backend.TopicPartition) error {
 	replicas, known := in[dir]
 	if !known {
 		return kerr.LogDirNotFound

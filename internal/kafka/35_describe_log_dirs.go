@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DescribeLogDirs (key 35), versions 0-5 (KIP-113)
@@ -22,12 +24,12 @@ func (s *Server) describeLogDirs(_ context.Context, x *exchange, req *kmsg.Descr
 	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
 		return resp
 	}
-	var wanted map[TopicPartition]bool
+	var wanted map[backend.TopicPartition]bool
 	if req.Topics != nil {
-		wanted = make(map[TopicPartition]bool)
+		wanted = make(map[backend.TopicPartition]bool)
 		for i := range req.Topics {
 			for _, p := range req.Topics[i].Partitions {
-				wanted[TopicPartition{req.Topics[i].Topic, p}] = true
+				wanted[backend.TopicPartition{Topic: req.Topics[i].Topic, Index: p}] = true
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // CreatePartitions (key 37), versions 0-3
@@ -24,7 +26,7 @@ func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.Cr
 	for i := range req.Topics {
 		named[req.Topics[i].Topic]++
 	}
-	var specs []CreatePartitionsSpec
+	var specs []backend.CreatePartitionsSpec
 	var at []int // their places in the response
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -37,7 +39,7 @@ func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.Cr
 		spec, err := s.createPartitionsSpec(t)
 		if times > 1 {
 			named[t.Topic] = 0
-			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
+			err = backend.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if err = cmp.Or(x.topic(t.Topic), err); err == nil && !req.ValidateOnly {
 			info, _ := s.backend.Topic(t.Topic)
@@ -65,23 +67,23 @@ func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.Cr
 	return resp
 }
 
-func (s *Server) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopic) (CreatePartitionsSpec, error) {
-	spec := CreatePartitionsSpec{Topic: t.Topic, Count: t.Count}
+func (s *Server) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopic) (backend.CreatePartitionsSpec, error) {
+	spec := backend.CreatePartitionsSpec{Topic: t.Topic, Count: t.Count}
 	info, ok := s.backend.Topic(t.Topic)
 	have := len(info.Partitions)
 	switch added := int(t.Count) - have; {
 	case !ok:
 		return spec, kerr.UnknownTopicOrPartition
-	case InternalTopic(t.Topic): // its number of partitions says who coordinates a group
+	case backend.InternalTopic(t.Topic): // its number of partitions says who coordinates a group
 		return spec, errInternalTopic(t.Topic)
 	case s.refuseRegistry(t.Topic) != nil:
 		return spec, errRegistryTopic
 	case added == 0:
-		return spec, Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
+		return spec, backend.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added < 0:
-		return spec, Errorf(kerr.InvalidPartitions, "Topic currently has %d partitions, which is higher than the requested %d.", have, t.Count)
+		return spec, backend.Errorf(kerr.InvalidPartitions, "Topic currently has %d partitions, which is higher than the requested %d.", have, t.Count)
 	case t.Assignment != nil && len(t.Assignment) != added:
-		return spec, Errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(t.Assignment))
+		return spec, backend.Errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(t.Assignment))
 	}
 	for _, a := range t.Assignment {
 		if err := checkReplicas(a.Replicas); err != nil {

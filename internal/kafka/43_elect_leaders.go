@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // ElectLeaders (key 43), versions 0-2 (KIP-183, KIP-460)
@@ -36,21 +38,21 @@ func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersR
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	var partitions []TopicPartition
+	var partitions []backend.TopicPartition
 	denied := x.cluster()
 	if resp.ErrorCode = codeOf(denied); req.Topics == nil && denied == nil {
 		for _, t := range s.backend.Topics() {
 			for _, p := range t.Partitions {
-				partitions = append(partitions, TopicPartition{t.Name, p.Index})
+				partitions = append(partitions, backend.TopicPartition{Topic: t.Name, Index: p.Index})
 			}
 		}
 	}
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			partitions = append(partitions, TopicPartition{req.Topics[i].Topic, p})
+			partitions = append(partitions, backend.TopicPartition{Topic: req.Topics[i].Topic, Index: p})
 		}
 	}
-	partitions = distinct(partitions, func(tp TopicPartition) TopicPartition { return tp })
+	partitions = distinct(partitions, func(tp backend.TopicPartition) backend.TopicPartition { return tp })
 	errs := slices.Repeat([]error{denied}, len(partitions))
 	if denied == nil {
 		errs = s.electEach(ctx, x, partitions, x.version >= 1 && req.ElectionType == electUnclean)
@@ -77,17 +79,17 @@ func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersR
 }
 
 // electEach elects leaders, and answers each partition.
-func (s *Server) electEach(ctx context.Context, x *exchange, partitions []TopicPartition, unclean bool) []error {
+func (s *Server) electEach(ctx context.Context, x *exchange, partitions []backend.TopicPartition, unclean bool) []error {
 	errs := make([]error, len(partitions))
-	var wanted []TopicPartition
+	var wanted []backend.TopicPartition
 	var at []int
 	live := s.live(x.conn.listener)
 	for i, tp := range partitions {
 		info, ok := s.backend.Topic(tp.Topic)
 		if !ok || tp.Index < 0 || int(tp.Index) >= len(info.Partitions) {
-			errs[i] = Errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", tp.Topic)
+			errs[i] = backend.Errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", tp.Topic)
 			if ok {
-				errs[i] = Errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", tp.Topic, tp.Index)
+				errs[i] = backend.Errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", tp.Topic, tp.Index)
 			}
 			continue
 		}
@@ -96,7 +98,7 @@ func (s *Server) electEach(ctx context.Context, x *exchange, partitions []TopicP
 		case unclean && led, !unclean && led && len(p.Replicas) > 0 && p.Replicas[0] == p.Leader:
 			errs[i] = kerr.ElectionNotNeeded
 		case unclean:
-			errs[i] = Errorf(kerr.EligibleLeadersNotAvailable,
+			errs[i] = backend.Errorf(kerr.EligibleLeadersNotAvailable,
 				"Unclean leader election is not supported: it would lose acknowledged records. Bring replicas back until a majority is there; if they are lost permanently see raftsman partition recover.")
 		default:
 			wanted, at = append(wanted, tp), append(at, i)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -38,7 +39,7 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(ops, movesReplicas) {
 			err = s.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
 		}
-		change := ConfigChange{Change: config.Change{Ops: ops}, MayDescribe: s.describer(x)}
+		change := backend.ConfigChange{Change: config.Change{Ops: ops}, MayDescribe: s.describer(x)}
 		if asked, acceptLoss := losses.Asked(r); asked {
 			change.Verdict = new(losses.Verdict)
 			change.AcceptLoss = acceptLoss

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // AlterPartitionReassignments (key 45), versions 0-1 (KIP-455)
@@ -33,9 +35,9 @@ func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterParti
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
 		return resp
 	}
-	var moves []Reassignment
+	var moves []backend.Reassignment
 	var at []*kmsg.AlterPartitionAssignmentsResponseTopicPartition
-	seen := make(map[TopicPartition]bool)
+	seen := make(map[backend.TopicPartition]bool)
 	resp.Topics = make([]kmsg.AlterPartitionAssignmentsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		t, rt := &req.Topics[i], &resp.Topics[i]
@@ -46,14 +48,14 @@ func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterParti
 			p, rp := &t.Partitions[j], &rt.Partitions[j]
 			rp.Default()
 			rp.Partition = p.Partition
-			tp := TopicPartition{t.Topic, p.Partition}
+			tp := backend.TopicPartition{Topic: t.Topic, Index: p.Partition}
 			err := s.checkReassignment(tp, p.Replicas, resp.AllowReplicationFactorChange)
 			if seen[tp] {
-				err = Errorf(kerr.InvalidRequest, "%s-%d is named more than once", tp.Topic, tp.Index)
+				err = backend.Errorf(kerr.InvalidRequest, "%s-%d is named more than once", tp.Topic, tp.Index)
 			}
 			seen[tp] = true
 			if err == nil {
-				moves, at = append(moves, Reassignment{tp, p.Replicas}), append(at, rp)
+				moves, at = append(moves, backend.Reassignment{TopicPartition: tp, Replicas: p.Replicas}), append(at, rp)
 			}
 			rp.ErrorCode, rp.ErrorMessage = codeOf(err), messageOf(err)
 		}
@@ -68,7 +70,7 @@ func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterParti
 	return resp
 }
 
-func (s *Server) checkReassignment(tp TopicPartition, replicas []int32, resize bool) error {
+func (s *Server) checkReassignment(tp backend.TopicPartition, replicas []int32, resize bool) error {
 	info, ok := s.backend.Topic(tp.Topic)
 	if !ok || tp.Index < 0 || int(tp.Index) >= len(info.Partitions) {
 		return kerr.UnknownTopicOrPartition
@@ -81,7 +83,7 @@ func (s *Server) checkReassignment(tp TopicPartition, replicas []int32, resize b
 	}
 	p := &info.Partitions[tp.Index]
 	if have := len(p.Replicas) - p.Leaving; !resize && have > 0 && have != len(replicas) {
-		return Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", have, len(replicas))
+		return backend.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", have, len(replicas))
 	}
 	return nil
 }

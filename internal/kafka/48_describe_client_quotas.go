@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -42,16 +43,16 @@ func quotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (quotaC
 		_, again := filter[c.EntityType]
 		switch {
 		case c.EntityType == "" || again:
-			return nil, Errorf(kerr.InvalidRequest, "entity type %.100q is empty or appears more than once", c.EntityType)
+			return nil, backend.Errorf(kerr.InvalidRequest, "entity type %.100q is empty or appears more than once", c.EntityType)
 		case quotaPart(new(auth.Entity), c.EntityType) == nil:
-			return nil, Errorf(kerr.UnsupportedVersion, "unsupported entity type %.100q: use user, client-id or ip", c.EntityType)
+			return nil, backend.Errorf(kerr.UnsupportedVersion, "unsupported entity type %.100q: use user, client-id or ip", c.EntityType)
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny || (c.MatchType == kmsg.QuotasMatchTypeExact) != (c.Match != nil):
-			return nil, Errorf(kerr.InvalidRequest, "an exact match needs a name, and no other match type takes one")
+			return nil, backend.Errorf(kerr.InvalidRequest, "an exact match needs a name, and no other match type takes one")
 		}
 		filter[c.EntityType] = c
 	}
 	if _, byIP := filter["ip"]; byIP && len(filter) > 1 {
-		return nil, Errorf(kerr.InvalidRequest, "an IP address can't be combined with a user or a client id")
+		return nil, backend.Errorf(kerr.InvalidRequest, "an IP address can't be combined with a user or a client id")
 	}
 	return filter, nil
 }

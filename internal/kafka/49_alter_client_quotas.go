@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -24,7 +25,7 @@ func (s *Server) alterClientQuotas(ctx context.Context, x *exchange, req *kmsg.A
 	for _, entry := range req.Entries {
 		entity, err := quotaEntity(entry.Entity)
 		if err = cmp.Or(refused, err); err == nil && !seen.first(entity) {
-			err = Errorf(kerr.InvalidRequest, "the entity appears more than once")
+			err = backend.Errorf(kerr.InvalidRequest, "the entity appears more than once")
 		}
 		if err == nil {
 			err = s.alterQuota(ctx, entity, entry.Ops, req.ValidateOnly)
@@ -43,7 +44,7 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e auth.Entit
 	for _, part := range parts {
 		switch selector := quotaPart(&e, part.Type); {
 		case selector == nil || selector.Present:
-			return e, Errorf(kerr.InvalidRequest, "entity type %.100q is unknown or appears twice: use user, client-id or ip", part.Type)
+			return e, backend.Errorf(kerr.InvalidRequest, "entity type %.100q is unknown or appears twice: use user, client-id or ip", part.Type)
 		case part.Name == nil:
 			*selector = auth.Default()
 		default:
@@ -60,7 +61,7 @@ func (s *Server) alterQuota(ctx context.Context, e auth.Entity, ops []kmsg.Alter
 			return invalid(err)
 		}
 		if !named.first(op.Key) {
-			return Errorf(kerr.InvalidRequest, "quota %s appears more than once", op.Key)
+			return backend.Errorf(kerr.InvalidRequest, "quota %s appears more than once", op.Key)
 		}
 		if !op.Remove {
 			set[op.Key] = op.Value

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -33,7 +34,7 @@ func (s *Server) describeUserCredentials(_ context.Context, x *exchange, req *km
 	for _, name := range names {
 		result, err := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}, refused
 		if err == nil && named[name] > 1 {
-			err = Errorf(kerr.DuplicateResource, "user %q appears more than once", name)
+			err = backend.Errorf(kerr.DuplicateResource, "user %q appears more than once", name)
 		}
 		if err == nil {
 			result.CredentialInfos, err = credentialInfos(policy, name)
@@ -51,7 +52,7 @@ func credentialInfos(policy *auth.Policy, name string) (infos []kmsg.DescribeUse
 		}
 	}
 	if len(infos) == 0 {
-		return nil, Errorf(kerr.ResourceNotFound, "user %q does not exist", name)
+		return nil, backend.Errorf(kerr.ResourceNotFound, "user %q does not exist", name)
 	}
 	return infos, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -55,7 +56,7 @@ func (c credentialChange) apply(credentials map[string]auth.Verifier) error {
 		return nil
 	}
 	if _, exists := credentials[c.mechanism]; !exists {
-		return Errorf(kerr.ResourceNotFound, "the user has no %s credential to delete", c.mechanism)
+		return backend.Errorf(kerr.ResourceNotFound, "the user has no %s credential to delete", c.mechanism)
 	}
 	delete(credentials, c.mechanism)
 	return nil
@@ -66,7 +67,7 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes map[
 	changes = make(map[string]credentialChange)
 	add := func(name string, c credentialChange) {
 		if _, again := changes[name]; again {
-			c.err = Errorf(kerr.DuplicateResource, "a user credential cannot be altered twice in the same request")
+			c.err = backend.Errorf(kerr.DuplicateResource, "a user credential cannot be altered twice in the same request")
 		} else {
 			users = append(users, name)
 		}
@@ -80,9 +81,9 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes map[
 		if c.set = new(auth.Verifier); c.err == nil {
 			*c.set = auth.HashOf(c.mechanism).Verifier(u.SaltedPassword, u.Salt, int(u.Iterations))
 			if err := (auth.User{SCRAM: map[string]auth.Verifier{c.mechanism: *c.set}}).Validate(); err != nil {
-				c.err = Errorf(kerr.UnacceptableCredential, "%v", err)
+				c.err = backend.Errorf(kerr.UnacceptableCredential, "%v", err)
 			} else if len(u.SaltedPassword) == 0 {
-				c.err = Errorf(kerr.UnacceptableCredential, "the salted password is empty")
+				c.err = backend.Errorf(kerr.UnacceptableCredential, "the salted password is empty")
 			}
 		}
 		add(u.Name, c)
@@ -92,10 +93,10 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes map[
 
 func newCredentialChange(user string, mechanism int8) credentialChange {
 	if err := auth.CheckUserName(user); err != nil {
-		return credentialChange{err: Errorf(kerr.UnacceptableCredential, "%v", err)}
+		return credentialChange{err: backend.Errorf(kerr.UnacceptableCredential, "%v", err)}
 	}
 	if mechanism < 1 || int(mechanism) >= len(scramMechanisms) {
-		return credentialChange{err: Errorf(kerr.UnsupportedSaslMechanism, "unknown SCRAM mechanism %d", mechanism)}
+		return credentialChange{err: backend.Errorf(kerr.UnsupportedSaslMechanism, "unknown SCRAM mechanism %d", mechanism)}
 	}
 	return credentialChange{mechanism: scramMechanisms[mechanism]}
 }

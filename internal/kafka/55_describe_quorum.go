@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DescribeQuorum (key 55), versions 0-2
@@ -45,7 +47,7 @@ func (s *Server) describeQuorum(_ context.Context, x *exchange, req *kmsg.Descri
 	return resp
 }
 
-func describeMetadata(q Quorum) kmsg.DescribeQuorumResponseTopicPartition {
+func describeMetadata(q backend.Quorum) kmsg.DescribeQuorumResponseTopicPartition {
 	rp := kmsg.NewDescribeQuorumResponseTopicPartition()
 	rp.LeaderID, rp.LeaderEpoch, rp.HighWatermark = q.Leader, q.Epoch, q.Revision
 	if q.Leader < 0 {

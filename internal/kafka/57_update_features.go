@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // UpdateFeatures (key 57), versions 0-2 (KIP-584)
@@ -38,6 +40,6 @@ func (f Features) checkUnchanged(name string, version int16) error {
 	if version == present {
 		return nil
 	}
-	return Errorf(kerr.InvalidUpdateVersion,
+	return backend.Errorf(kerr.InvalidUpdateVersion,
 		"%s is at version %d, and can't be set to %d: features follow the cluster's level, which only raftsman cluster level --raise changes", name, present, version)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DescribeCluster (key 60), versions 0-2
@@ -24,9 +25,9 @@ func (s *Server) describeCluster(_ context.Context, x *exchange, req *kmsg.Descr
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID = -1
 	if x.version >= 1 && req.EndpointType != endpointBrokers {
-		err := Errorf(kerr.UnsupportedEndpointType, "only endpoints of brokers are known")
+		err := backend.Errorf(kerr.UnsupportedEndpointType, "only endpoints of brokers are known")
 		if req.EndpointType == endpointControllers {
-			err = Errorf(kerr.MismatchedEndpointType, "raftsman has no KRaft controllers: connect with bootstrap.servers")
+			err = backend.Errorf(kerr.MismatchedEndpointType, "raftsman has no KRaft controllers: connect with bootstrap.servers")
 		}
 		resp.ErrorCode, resp.ErrorMessage, resp.EndpointType = codeOf(err), messageOf(err), req.EndpointType
 		return resp

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // DescribeProducers (key 61), version 0 (KIP-664)
@@ -47,7 +48,7 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 			if err == nil && x.fromOwnClient() {
 				_, err = leading(part, -1)
 			}
-			var producers []ProducerInfo
+			var producers []backend.ProducerInfo
 			if err == nil {
 				producers, err = part.Producers()
 			}

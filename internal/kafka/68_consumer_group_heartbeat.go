@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
@@ -43,7 +44,7 @@ func (s *Server) admitHeartbeat(x *exchange, req *kmsg.ConsumerGroupHeartbeatReq
 		return err
 	}
 	if !s.atLevel(featurelevel.Transactions) {
-		return Errorf(kerr.UnsupportedVersion, "group.protocol=consumer needs feature level %d: use group.protocol=classic, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.Transactions)
+		return backend.Errorf(kerr.UnsupportedVersion, "group.protocol=consumer needs feature level %d: use group.protocol=classic, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.Transactions)
 	}
 	for _, topic := range req.SubscribedTopicNames {
 		if err := x.topic(topic); err != nil {

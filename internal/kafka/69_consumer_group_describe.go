@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -51,7 +52,7 @@ func (x *exchange) assignedTopics(members []kmsg.ConsumerGroupDescribeResponseGr
 	for i := range members {
 		for _, t := range slices.Concat(members[i].Assignment.TopicPartitions, members[i].TargetAssignment.TopicPartitions) {
 			if seen.first(t.Topic) && x.topic(t.Topic) != nil {
-				return Errorf(kerr.TopicAuthorizationFailed, "The group is assigned topics that the client is not authorized to describe.")
+				return backend.Errorf(kerr.TopicAuthorizationFailed, "The group is assigned topics that the client is not authorized to describe.")
 			}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // ListConfigResources (key 74), versions 0-1 (KIP-1142)
@@ -39,19 +41,19 @@ func (s *Server) listConfigResources(_ context.Context, x *exchange, req *kmsg.L
 	wanted := func(kind int8) bool {
 		return len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind)
 	}
-	if wanted(ConfigGroup) {
+	if wanted(backend.ConfigGroup) {
 		for _, name := range s.backend.ConfiguredGroups() {
-			add(ConfigGroup, name)
+			add(backend.ConfigGroup, name)
 		}
 	}
-	if wanted(ConfigBroker) {
+	if wanted(backend.ConfigBroker) {
 		for _, b := range s.brokers(x.conn.listener) {
-			add(ConfigBroker, strconv.Itoa(int(b.ID)))
+			add(backend.ConfigBroker, strconv.Itoa(int(b.ID)))
 		}
 	}
-	if wanted(ConfigTopic) {
+	if wanted(backend.ConfigTopic) {
 		for _, t := range s.backend.Topics() {
-			add(ConfigTopic, t.Name)
+			add(backend.ConfigTopic, t.Name)
 		}
 	}
 	return resp

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -88,17 +89,17 @@ func (s *Server) fromCursor(x *exchange, req *kmsg.DescribeTopicPartitionsReques
 	}
 	at, found := slices.BinarySearch(names, req.Cursor.Topic)
 	if !found && len(req.Topics) > 0 {
-		return nil, Errorf(kerr.InvalidRequest, "the cursor's topic %q is not among those that are asked for", req.Cursor.Topic)
+		return nil, backend.Errorf(kerr.InvalidRequest, "the cursor's topic %q is not among those that are asked for", req.Cursor.Topic)
 	}
 	if req.Cursor.Partition < 0 {
-		return nil, Errorf(kerr.InvalidRequest, "the cursor's partition is %d", req.Cursor.Partition)
+		return nil, backend.Errorf(kerr.InvalidRequest, "the cursor's partition is %d", req.Cursor.Partition)
 	}
 	return names[at:], nil
 }
 
 func noSuchTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	rt.Topic, rt.IsInternal, rt.ErrorCode = &name, InternalTopic(name), kerr.UnknownTopicOrPartition.Code
+	rt.Topic, rt.IsInternal, rt.ErrorCode = &name, backend.InternalTopic(name), kerr.UnknownTopicOrPartition.Code
 	if !validTopic(name) {
 		rt.ErrorCode = kerr.InvalidTopicException.Code
 	}
@@ -106,7 +107,7 @@ func noSuchTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 }
 
 // describePartitions tells of a topic's partitions from first to before end.
-func describePartitions(t TopicInfo, first, end int, live live, operations int32) kmsg.DescribeTopicPartitionsResponseTopic {
+func describePartitions(t backend.TopicInfo, first, end int, live live, operations int32) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, t.Internal, operations
 	for _, p := range t.Partitions[first:end] {

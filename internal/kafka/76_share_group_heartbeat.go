@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
@@ -14,7 +15,7 @@ import (
 // The sender must be allowed to describe every topic that it names. Below the feature level the API is
 // advertised and refused: without it, librdkafka's share consumer waits for ever and reports nothing.
 
-var errShareGroups = Errorf(kerr.UnsupportedVersion,
+var errShareGroups = backend.Errorf(kerr.UnsupportedVersion,
 	"raftsman has no share groups below feature level %d: use a consumer group, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.ShareGroups)
 
 func (s *Server) shareGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ShareGroupHeartbeatRequest) {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -49,7 +50,7 @@ func (x *exchange) sharedTopics(members []kmsg.ShareGroupDescribeResponseGroupMe
 	for i := range members {
 		for _, t := range members[i].Assignment.TopicPartitions {
 			if seen.first(t.Topic) && x.topic(t.Topic) != nil {
-				return Errorf(kerr.TopicAuthorizationFailed, "The group is assigned topics that the client is not authorized to describe.")
+				return backend.Errorf(kerr.TopicAuthorizationFailed, "The group is assigned topics that the client is not authorized to describe.")
 			}
 		}
 	}

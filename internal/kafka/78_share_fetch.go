@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
@@ -21,7 +22,7 @@ import (
 // maxShareMemberID is the length of a UUID.
 const maxShareMemberID = 36
 
-var errShareMemberID = Errorf(kerr.InvalidRequest, "the request needs a member id of 1 to %d characters", maxShareMemberID)
+var errShareMemberID = backend.Errorf(kerr.InvalidRequest, "the request needs a member id of 1 to %d characters", maxShareMemberID)
 
 // The values of ShareAcquireMode.
 const acquireBatches, acquireRecords = 0, 1
@@ -105,10 +106,10 @@ func (c *ShareCall) isFetch() bool { return kmsg.Key(c.x.api.key) == kmsg.ShareF
 func (c *ShareCall) validate() error {
 	req := c.Request
 	if c.s.opts.Forward == nil && (c.s.opts.Shares == nil || !c.s.atLevel(featurelevel.ShareGroups)) {
-		return Errorf(kerr.UnsupportedVersion, "share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
+		return backend.Errorf(kerr.UnsupportedVersion, "share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
 	}
 	if req.GroupID == nil {
-		return Errorf(kerr.InvalidRequest, "the request needs a group id")
+		return backend.Errorf(kerr.InvalidRequest, "the request needs a group id")
 	}
 	switch err := c.x.group(*req.GroupID); {
 	case err != nil:
@@ -116,13 +117,13 @@ func (c *ShareCall) validate() error {
 	case req.MemberID == nil || *req.MemberID == "" || len(*req.MemberID) > maxShareMemberID:
 		return errShareMemberID
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
-		return Errorf(kerr.InvalidRequest, "a request that renews locks fetches nothing: set its limits and its wait to 0")
+		return backend.Errorf(kerr.InvalidRequest, "a request that renews locks fetches nothing: set its limits and its wait to 0")
 	case req.ShareAcquireMode != acquireBatches && req.ShareAcquireMode != acquireRecords:
-		return Errorf(kerr.InvalidRequest, "unknown acquire mode %d: use batch_optimized or record_limit", req.ShareAcquireMode)
+		return backend.Errorf(kerr.InvalidRequest, "unknown acquire mode %d: use batch_optimized or record_limit", req.ShareAcquireMode)
 	case req.ShareSessionEpoch == sessionInitial && !c.isFetch():
-		return Errorf(kerr.InvalidShareSessionEpoch, "only ShareFetch opens a share session")
+		return backend.Errorf(kerr.InvalidShareSessionEpoch, "only ShareFetch opens a share session")
 	case req.ShareSessionEpoch == sessionInitial && len(c.Acks) > 0:
-		return Errorf(kerr.InvalidRequest, "the request that opens a share session must have no acknowledgements")
+		return backend.Errorf(kerr.InvalidRequest, "the request that opens a share session must have no acknowledgements")
 	}
 	return nil
 }
@@ -154,7 +155,7 @@ func (c *ShareCall) serve(ctx context.Context) error {
 }
 
 // lookup finds the local replica of a partition that the caller may read.
-func (c *ShareCall) lookup(p SharePartition) (Partition, error) {
+func (c *ShareCall) lookup(p SharePartition) (backend.Partition, error) {
 	t, ok := c.s.backend.TopicSummaryByID(p.TopicID)
 	if !ok {
 		return nil, kerr.UnknownTopicID

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
@@ -13,7 +14,7 @@ import (
 // What a share session and each of its partitions count against Limits.MaxSessionMemory.
 const shareSessionBytes, sharePartitionBytes = 1 << 10, 96
 
-var errShareSessionMemory = Errorf(kerr.ShareSessionLimitReached, "the memory for share sessions is used up: use fewer consumers or partitions")
+var errShareSessionMemory = backend.Errorf(kerr.ShareSessionLimitReached, "the memory for share sessions is used up: use fewer consumers or partitions")
 
 func (s *shareSession) weight(partitions int) int64 {
 	return int64(shareSessionBytes + len(s.group) + len(s.member) + partitions*sharePartitionBytes)
@@ -35,7 +36,7 @@ func (s *shareSession) bookLocked(client *fair.Client) error {
 		s.place = all.places.Hold(client, s)
 		if !s.place.Claim(1) {
 			s.memory.Release()
-			return Errorf(kerr.ShareSessionLimitReached, "the node has %d share sessions: stop some consumers, or raise group.share.max.share.sessions", all.places.Stats().Used)
+			return backend.Errorf(kerr.ShareSessionLimitReached, "the node has %d share sessions: stop some consumers, or raise group.share.max.share.sessions", all.places.Stats().Used)
 		}
 	}
 	s.booked = true

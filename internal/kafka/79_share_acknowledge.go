@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
@@ -54,7 +55,7 @@ func (c *ShareCall) acknowledge() {
 	for p, acks := range c.Acks {
 		part, err := c.lookup(p)
 		if err == nil && !c.Request.IsRenewAck && slices.ContainsFunc(acks, renews) {
-			err = Errorf(kerr.InvalidRequest, "a renewal needs version 2 of the request, with IsRenewAck")
+			err = backend.Errorf(kerr.InvalidRequest, "a renewal needs version 2 of the request, with IsRenewAck")
 		}
 		if c.Result(p).AckErr = err; err == nil {
 			waits[p] = c.s.opts.Shares.Acknowledge(part, c.session.group, c.session.member, acks)

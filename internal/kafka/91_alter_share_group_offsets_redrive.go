@@ -6,12 +6,13 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-var errRedriveLevel = Errorf(kerr.UnsupportedVersion,
+var errRedriveLevel = backend.Errorf(kerr.UnsupportedVersion,
 	"a redrive needs feature level %d: upgrade all nodes and run raftsman cluster level --raise", featurelevel.Queues)
 
 // redrive serves a clientutil.Redrive, with the permissions of a reset.
@@ -21,7 +22,7 @@ func (s *Server) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 	switch {
 	case c.refused != nil:
 	case err != nil:
-		c.refused = Errorf(kerr.InvalidRequest, "%v", err)
+		c.refused = backend.Errorf(kerr.InvalidRequest, "%v", err)
 	case !s.atLevel(featurelevel.Queues):
 		c.refused = errRedriveLevel
 	}

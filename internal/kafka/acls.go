@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -17,9 +18,9 @@ const aclShape = "1 s 1@1+ s s 1 1"
 const maxACLChanges = 10_000
 
 var (
-	errSecurityDisabled = Errorf(kerr.SecurityDisabled, "security is off on this node, so it has no authorizer: start it with --secure")
-	errTooManyACLs      = Errorf(kerr.PolicyViolation, "a request may have at most %d ACLs or filters", maxACLChanges)
-	errNoPolicy         = Errorf(kerr.RequestTimedOut, "this node has no metadata yet")
+	errSecurityDisabled = backend.Errorf(kerr.SecurityDisabled, "security is off on this node, so it has no authorizer: start it with --secure")
+	errTooManyACLs      = backend.Errorf(kerr.PolicyViolation, "a request may have at most %d ACLs or filters", maxACLChanges)
+	errNoPolicy         = backend.Errorf(kerr.RequestTimedOut, "this node has no metadata yet")
 )
 
 // policy authorizes a request on the cluster, and returns what it is about.
@@ -49,7 +50,7 @@ func invalid(err error) error {
 	if err == nil {
 		return nil
 	}
-	return Errorf(kerr.InvalidRequest, "%v", err)
+	return backend.Errorf(kerr.InvalidRequest, "%v", err)
 }
 
 func aclFilter(f *kmsg.DeleteACLsRequestFilter) auth.Filter {

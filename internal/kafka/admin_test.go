@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // The words of refusals are those that people search for.
@@ -109,7 +111,7 @@ func TestAdminWords(t *testing.T) {
 // and unclean ones are refused.
 func TestElections(t *testing.T) {
 	r := newRig(t, nil)
-	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
+	r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "other", Port: 9093})
 	r.back.mustCreate("a", 2)
 	r.back.mustCreate("b", 2)
 	r.back.setLeader("b", 1, 2, 4)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -36,23 +37,23 @@ func (d *freeData) Next() int64               { return 1 << 40 }
 func (d *freeData) Aborted() []record.Aborted { return nil }
 func (d *freeData) Release()                  {}
 
-func (p *freePartition) Append(_ Write, done func(AppendResult)) Flusher {
-	done(AppendResult{AppendTime: -1})
+func (p *freePartition) Append(_ backend.Write, done func(backend.AppendResult)) backend.Flusher {
+	done(backend.AppendResult{AppendTime: -1})
 	return nil
 }
-func (p *freePartition) Read(Reading) (Data, Offsets, error) {
-	return &p.data, Offsets{HighWatermark: 1 << 40}, nil
+func (p *freePartition) Read(backend.Reading) (backend.Data, backend.Offsets, error) {
+	return &p.data, backend.Offsets{HighWatermark: 1 << 40}, nil
 }
 
 type freeBackend struct {
 	*memBackend
 	part freePartition
-	info TopicInfo
+	info backend.TopicInfo
 }
 
-func (b *freeBackend) TopicSummary(string) (TopicInfo, bool)       { return b.info, true }
-func (b *freeBackend) TopicSummaryByID([16]byte) (TopicInfo, bool) { return b.info, true }
-func (b *freeBackend) Partition(string, int32) (Partition, error)  { return &b.part, nil }
+func (b *freeBackend) TopicSummary(string) (backend.TopicInfo, bool)       { return b.info, true }
+func (b *freeBackend) TopicSummaryByID([16]byte) (backend.TopicInfo, bool) { return b.info, true }
+func (b *freeBackend) Partition(string, int32) (backend.Partition, error)  { return &b.part, nil }
 
 // benchmarkHandler measures decode, handler and encode, without the socket.
 func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int) {

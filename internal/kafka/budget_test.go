@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -173,13 +174,13 @@ type keepingBackend struct {
 	kept [][]byte
 }
 
-func (b *keepingBackend) Partition(string, int32) (Partition, error) { return b, nil }
+func (b *keepingBackend) Partition(string, int32) (backend.Partition, error) { return b, nil }
 
-func (b *keepingBackend) Append(w Write, done func(AppendResult)) Flusher {
+func (b *keepingBackend) Append(w backend.Write, done func(backend.AppendResult)) backend.Flusher {
 	b.memPartition.mu.Lock()
 	b.kept = append(b.kept, w.Batch)
 	b.memPartition.mu.Unlock()
-	done(AppendResult{AppendTime: -1})
+	done(backend.AppendResult{AppendTime: -1})
 	return nil
 }
 

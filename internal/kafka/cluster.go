@@ -5,10 +5,12 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // brokers are the live nodes as clients of a listener see them.
-func (s *Server) brokers(listener string) []Broker {
+func (s *Server) brokers(listener string) []backend.Broker {
 	if bs := s.backend.Brokers(listener); len(bs) > 0 {
 		return bs
 	}
@@ -19,14 +21,14 @@ func (s *Server) brokers(listener string) []Broker {
 		host, port, err := net.SplitHostPort(l.Advertised)
 		n, perr := strconv.ParseUint(port, 10, 16)
 		if err == nil && perr == nil {
-			return []Broker{{ID: s.backend.NodeID(), Host: host, Port: int32(n)}}
+			return []backend.Broker{{ID: s.backend.NodeID(), Host: host, Port: int32(n)}}
 		}
 	}
 	return nil
 }
 
 // live is the set of brokers that may be named to clients.
-type live map[int32]Broker
+type live map[int32]backend.Broker
 
 func (s *Server) live(listener string) live {
 	bs := s.brokers(listener)
@@ -45,7 +47,7 @@ func (l live) has(leader int32) bool {
 
 // controller names a live broker for administration: the winner if it is
 // live, else this node, else any, since all of them take it.
-func (s *Server) controller(brokers []Broker) int32 {
+func (s *Server) controller(brokers []backend.Broker) int32 {
 	winner, self, choice := s.backend.ControllerID(), s.backend.NodeID(), int32(-1)
 	for _, b := range brokers {
 		switch {
@@ -64,7 +66,7 @@ type hints struct {
 	s        *Server
 	listener string
 	live     live // nil until needed
-	nodes    []Broker
+	nodes    []backend.Broker
 }
 
 // leader returns the hint for a partition, and keeps the leader's address for
@@ -96,7 +98,7 @@ func (h *hints) leader(topic string, index int32, code int16) leaderHint {
 }
 
 // partition looks up the local replica of a partition of a known topic.
-func (s *Server) partition(topic string, index int32) (Partition, error) {
+func (s *Server) partition(topic string, index int32) (backend.Partition, error) {
 	p, err := s.backend.Partition(topic, index)
 	if err == nil && p == nil {
 		err = kerr.UnknownTopicOrPartition
@@ -105,7 +107,7 @@ func (s *Server) partition(topic string, index int32) (Partition, error) {
 }
 
 // authorizedPartition is partition for a request that must be authorized for the topic first.
-func (s *Server) authorizedPartition(x *exchange, topic string, index int32) (Partition, error) {
+func (s *Server) authorizedPartition(x *exchange, topic string, index int32) (backend.Partition, error) {
 	if err := x.topic(topic); err != nil {
 		return nil, err
 	}
@@ -127,7 +129,7 @@ func checkEpoch(client, ours int32) error {
 
 // leading returns a partition's offsets if it may answer clients that believe
 // in the given leader epoch.
-func leading(p Partition, epoch int32) (Offsets, error) {
+func leading(p backend.Partition, epoch int32) (backend.Offsets, error) {
 	o, ok := p.Offsets()
 	if err := checkEpoch(epoch, o.Epoch); err != nil {
 		return o, err

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -15,14 +16,6 @@ import (
 // name: topics; groups; brokers by number, or without a name all of them together. A
 // broker's own configuration is that broker's to tell and change: clients send
 // such a request there.
-
-// Types of resources that have configurations.
-const (
-	ConfigTopic   = int8(kmsg.ConfigResourceTypeTopic)
-	ConfigBroker  = int8(kmsg.ConfigResourceTypeBroker)
-	ConfigGroup   = int8(kmsg.ConfigResourceTypeGroupConfig)
-	configLoggers = int8(kmsg.ConfigResourceTypeBrokerLogger)
-)
 
 // configured is the resource whose ACLs guard a configuration.
 func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
@@ -47,12 +40,12 @@ func (s *Server) describer(x *exchange) func(auth.Resource) bool {
 // authorizeDeadLetters requires write permission on the dead-letter topic that a change sets, because
 // the nodes then write to it on the caller's behalf. The group may subscribe to any topic later, so read permission
 // is checked when records are copied. For that the caller becomes the author, unless it may change ACLs anyway.
-func (s *Server) authorizeDeadLetters(x *exchange, c *ConfigChange) error {
-	if c.Resource.Type == ConfigGroup && !s.opts.Gate.Granted(x.caller, auth.Alter, auth.Cluster()) {
+func (s *Server) authorizeDeadLetters(x *exchange, c *backend.ConfigChange) error {
+	if c.Resource.Type == backend.ConfigGroup && !s.opts.Gate.Granted(x.caller, auth.Alter, auth.Cluster()) {
 		c.Authors = map[string]string{config.DeadLetterTopic: x.caller.Author(), config.DeadLetterCopy: x.caller.Author()}
 	}
 	for _, op := range c.Ops {
-		if topic := strings.TrimSpace(op.Value); c.Resource.Type == ConfigGroup && op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != "" {
+		if topic := strings.TrimSpace(op.Value); c.Resource.Type == backend.ConfigGroup && op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != "" {
 			return s.opts.Gate.Authorize(x.caller, x.api.name, auth.Write, auth.Topic(topic))
 		}
 	}
@@ -60,38 +53,38 @@ func (s *Server) authorizeDeadLetters(x *exchange, c *ConfigChange) error {
 }
 
 // configResource checks a resource that a client named.
-func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (ConfigResource, error) {
-	r := ConfigResource{int8(kind), name}
+func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (backend.ConfigResource, error) {
+	r := backend.ConfigResource{Type: int8(kind), Name: name}
 	switch r.Type {
-	case ConfigTopic:
+	case backend.ConfigTopic:
 		if err := checkTopicName(name); err != nil {
 			return r, err
 		}
 		if _, ok := s.backend.TopicSummary(name); !ok {
-			return r, Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
+			return r, backend.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 		}
-	case ConfigBroker:
+	case backend.ConfigBroker:
 		if name == "" {
 			return r, nil
 		}
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			return r, Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)
+			return r, backend.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)
 		}
 		if int32(id) != s.backend.NodeID() {
-			return r, Errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %s", s.backend.NodeID(), name)
+			return r, backend.Errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %s", s.backend.NodeID(), name)
 		}
 		r.Name = strconv.FormatInt(id, 10) // not 01, or +1
-	case ConfigGroup:
+	case backend.ConfigGroup:
 		if name == "" || len(name) > config.MaxGroupName {
-			return r, Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", config.MaxGroupName)
+			return r, backend.Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", config.MaxGroupName)
 		}
 	case int8(kmsg.ConfigResourceTypeClientMetrics):
-		return r, Errorf(kerr.InvalidRequest, "raftsman has no client telemetry: read metrics from the clients themselves")
-	case configLoggers:
-		return r, Errorf(kerr.InvalidRequest, "Log levels can't be read or changed while the node runs: there are no broker loggers")
+		return r, backend.Errorf(kerr.InvalidRequest, "raftsman has no client telemetry: read metrics from the clients themselves")
+	case int8(kmsg.ConfigResourceTypeBrokerLogger):
+		return r, backend.Errorf(kerr.InvalidRequest, "Log levels can't be read or changed while the node runs: there are no broker loggers")
 	default:
-		return r, Errorf(kerr.InvalidRequest, "Unsupported resource type %d: topics (%d), brokers (%d) and groups (%d) have configurations", r.Type, ConfigTopic, ConfigBroker, ConfigGroup)
+		return r, backend.Errorf(kerr.InvalidRequest, "Unsupported resource type %d: topics (%d), brokers (%d) and groups (%d) have configurations", r.Type, backend.ConfigTopic, backend.ConfigBroker, backend.ConfigGroup)
 	}
 	return r, nil
 }
@@ -99,27 +92,27 @@ func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (Conf
 // resources collects the changes of a request, and refuses a resource that is
 // named more than once.
 type resources struct {
-	changes []ConfigChange
+	changes []backend.ConfigChange
 	at      []int // their places in the response
-	named   map[ConfigResource]int
+	named   map[backend.ConfigResource]int
 }
 
 // again says that a resource was named more than once.
 func (r *resources) again(kind kmsg.ConfigResourceType, name string) error {
-	if r.named[ConfigResource{int8(kind), name}] > 1 {
-		return Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
+	if r.named[backend.ConfigResource{Type: int8(kind), Name: name}] > 1 {
+		return backend.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
 	}
 	return nil
 }
 
 func (r *resources) count(kind kmsg.ConfigResourceType, name string) {
 	if r.named == nil {
-		r.named = make(map[ConfigResource]int)
+		r.named = make(map[backend.ConfigResource]int)
 	}
-	r.named[ConfigResource{int8(kind), name}]++
+	r.named[backend.ConfigResource{Type: int8(kind), Name: name}]++
 }
 
-func (r *resources) add(place int, c ConfigChange) {
+func (r *resources) add(place int, c backend.ConfigChange) {
 	r.changes, r.at = append(r.changes, c), append(r.at, place)
 }
 
@@ -132,11 +125,11 @@ func configOp(resource kmsg.ConfigResourceType, kind config.OpKind, name string,
 	}
 	switch {
 	case kind < config.Set || kind > config.Subtract:
-		return op, Errorf(kerr.InvalidRequest, "Unknown operation type %d for configuration %s", int8(kind), name)
+		return op, backend.Errorf(kerr.InvalidRequest, "Unknown operation type %d for configuration %s", int8(kind), name)
 	case kind == config.Set && resource == kmsg.ConfigResourceTypeBroker && config.Unsets(name, op.Value):
 		op.Kind = config.Delete
 	case value == nil && kind != config.Delete:
-		return op, Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
+		return op, backend.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 	}
 	return op, nil
 }
@@ -147,7 +140,7 @@ func checkConfigNames(ops []config.Op) error {
 	seen := make(map[string]bool, len(ops))
 	for _, op := range ops {
 		if seen[op.Name] {
-			return Errorf(kerr.InvalidRequest, "Error due to duplicate config keys: %s", op.Name)
+			return backend.Errorf(kerr.InvalidRequest, "Error due to duplicate config keys: %s", op.Name)
 		}
 		seen[op.Name] = true
 	}

@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
+)
 
 // Divert answers NOT_LEADER_OR_FOLLOWER, with the leader, for what clients have
 // sent to partitions that are led elsewhere by now and that this node, whose disk
@@ -35,7 +39,7 @@ func (op *produceOp) divert(elsewhere func(topic string, partition int32) bool) 
 			topic, done := op.parts[i].topic, op.over || op.parts[i].done
 			op.mu.Unlock()
 			if !done && topic != "" && elsewhere(topic, op.req.Topics[ti].Partitions[pi].Partition) {
-				op.settle(i, AppendResult{Err: kerr.NotLeaderForPartition})
+				op.settle(i, backend.AppendResult{Err: kerr.NotLeaderForPartition})
 			}
 			i++
 		}

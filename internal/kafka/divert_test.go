@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -19,7 +20,7 @@ func TestDivert(t *testing.T) {
 		r.back.part("t", i).setHold()
 	}
 	r.back.mu.Lock()
-	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "127.0.0.1", Port: 9999})
+	r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "127.0.0.1", Port: 9999})
 	r.back.mu.Unlock()
 	c := r.dial()
 	req := produceReq("t", [16]byte{}, 0, -1, testBatch(100))

@@ -3,27 +3,11 @@ package kafka
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/security/access"
 )
-
-// fault is a Kafka error with a message of its own for the client.
-type fault struct {
-	code *kerr.Error
-	msg  string
-}
-
-func (f *fault) Error() string { return f.msg }
-func (f *fault) Unwrap() error { return f.code }
-
-// Errorf makes an error with a Kafka code and a message that the client gets
-// where the protocol has a field for it.
-func Errorf(code *kerr.Error, format string, args ...any) error {
-	return &fault{code, fmt.Sprintf(format, args...)}
-}
 
 // codeOf is the one place where errors become Kafka codes.
 func codeOf(err error) int16 {

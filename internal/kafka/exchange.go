@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -67,7 +68,7 @@ type response struct {
 // cut is data that goes out before head[at].
 type cut struct {
 	at   int
-	data Data
+	data backend.Data
 }
 
 // appendTo appends the frame's pieces, in order.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -199,10 +200,10 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 		}
 		e.noTags()
 	}
-	var leaders []Broker
+	var leaders []backend.Broker
 	if v >= 16 {
 		for _, b := range resp.Brokers {
-			leaders = append(leaders, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port})
+			leaders = append(leaders, backend.Broker{ID: b.NodeID, Host: b.Host, Port: b.Port})
 		}
 	}
 	e.endTags(leaders)

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // pipeServer is a server without sockets.
 func pipeServer(t testing.TB) (*Server, *memBackend) {
 	back := newMemBackend()
-	back.brokers = []Broker{{ID: 1, Host: "localhost", Port: 9092}}
+	back.brokers = []backend.Broker{{ID: 1, Host: "localhost", Port: 9092}}
 	back.mustCreate("t", 2)
 	s, err := New(Options{
 		Listeners: []Listener{{Name: "default", Net: noListener{}}}, Backend: back, Access: newMemAccess(),

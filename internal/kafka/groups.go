@@ -1,52 +1,17 @@
 package kafka
 
 import (
-	"context"
 	"net"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
-	"github.com/raftsman/raftsman/internal/limits/budget"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-// Groups is the part of a Backend that coordinates consumer groups.
-type Groups interface {
-	// GroupCoordinator names the live node that coordinates a group. While there
-	// is none it fails with COORDINATOR_NOT_AVAILABLE, after having waited a
-	// moment for one, until ctx ends at most.
-	GroupCoordinator(ctx context.Context, group string) (node int32, err error)
-
-	// Coordinate hands a request that is about one group to its coordinator,
-	// which is on this node or else fails with NOT_COORDINATOR. done is called
-	// once, on any goroutine, with the response or an error. The request belongs
-	// to the backend until then. It does not block.
-	//
-	// Requests are JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit,
-	// OffsetFetch, OffsetDelete and group.ConsumerHeartbeat; DescribeGroups,
-	// ConsumerGroupDescribe and DeleteGroups with one name; and those of share groups.
-	// Topics have names in them, in all versions.
-	Coordinate(group string, c GroupClient, req kmsg.Request, done func(kmsg.Response, error))
-
-	// ListGroups hands the request to every coordinator on this node; done gets
-	// all groups that match, the partitions that they come from, and the error of those that could not tell.
-	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error))
-
-	// ConfiguredGroups names the groups that have configurations of their own, in order.
-	ConfiguredGroups() []string
-}
-
-// GroupClient is who sent a request, as DescribeGroups shows it.
-type GroupClient struct {
-	ID      string // of the request's header
-	Host    string // the peer's address with Kafka's slash before it
-	Creator budget.Creator
-}
-
-func (x *exchange) groupClient() GroupClient {
+func (x *exchange) groupClient() backend.GroupClient {
 	host, _, err := net.SplitHostPort(x.conn.remote)
 	if err != nil {
 		host = x.conn.remote
@@ -54,7 +19,7 @@ func (x *exchange) groupClient() GroupClient {
 	if x.caller.Host.IsValid() { // behind a gateway it is the client's
 		host = x.caller.Host.String()
 	}
-	return GroupClient{ID: x.clientID, Host: "/" + host, Creator: x.creator()}
+	return backend.GroupClient{ID: x.clientID, Host: "/" + host, Creator: x.creator()}
 }
 
 // coordinate replies to a request about one consumer group with its coordinator's response.
@@ -132,24 +97,24 @@ func (g *gather[T]) settle(i int, v T) {
 }
 
 // partitionExists says whether a topic has a partition.
-func partitionExists(t *TopicInfo, index int32) bool {
+func partitionExists(t *backend.TopicInfo, index int32) bool {
 	return index >= 0 && int(index) < len(t.Partitions)
 }
 
 // groupTopic finds and authorizes a topic that a request of a group names, by id where that is
 // how the version names it.
-func (s *Server) groupTopic(x *exchange, byID bool, name string, id [16]byte) (TopicInfo, error) {
+func (s *Server) groupTopic(x *exchange, byID bool, name string, id [16]byte) (backend.TopicInfo, error) {
 	if byID {
 		if info, ok := s.backend.TopicByID(id); ok {
 			return info, x.topic(info.Name)
 		}
-		return TopicInfo{}, kerr.UnknownTopicID
+		return backend.TopicInfo{}, kerr.UnknownTopicID
 	}
 	if err := x.topic(name); err != nil {
-		return TopicInfo{Name: name}, err
+		return backend.TopicInfo{Name: name}, err
 	}
 	if info, ok := s.backend.Topic(name); ok {
 		return info, nil
 	}
-	return TopicInfo{Name: name}, kerr.UnknownTopicOrPartition
+	return backend.TopicInfo{Name: name}, kerr.UnknownTopicOrPartition
 }

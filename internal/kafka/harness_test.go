@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // rig is a server over a memBackend.
@@ -51,7 +53,7 @@ func newRig(t testing.TB, change func(*Options)) *rig {
 		t.Fatal(err)
 	}
 	r := &rig{t: t, back: newMemBackend(), addr: ln.Addr().String(), logs: &logBuffer{}}
-	r.back.brokers = []Broker{{ID: 1, Host: "127.0.0.1", Port: int32(ln.Addr().(*net.TCPAddr).Port), Rack: "a"}}
+	r.back.brokers = []backend.Broker{{ID: 1, Host: "127.0.0.1", Port: int32(ln.Addr().(*net.TCPAddr).Port), Rack: "a"}}
 	opts := Options{
 		Listeners: []Listener{{Name: "default", Net: ln}}, Backend: r.back,
 		Logger:     slog.New(slog.NewTextHandler(r.logs, nil)),

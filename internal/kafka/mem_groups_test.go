@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // memGroups coordinates all groups with one machine whose writes are stored at
@@ -28,7 +29,7 @@ type memGroups struct {
 
 type groupAsked struct {
 	group  string
-	client GroupClient
+	client backend.GroupClient
 	req    kmsg.Request
 }
 
@@ -51,12 +52,12 @@ func (g *memGroups) GroupCoordinator(context.Context, string) (int32, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.node == 0 {
-		return 0, Errorf(kerr.CoordinatorNotAvailable, "no leader")
+		return 0, backend.Errorf(kerr.CoordinatorNotAvailable, "no leader")
 	}
 	return g.node, nil
 }
 
-func (g *memGroups) Coordinate(name string, c GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
+func (g *memGroups) Coordinate(name string, c backend.GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
 	g.mu.Lock()
 	g.requests = append(g.requests, groupAsked{name, c, req})
 	if g.fail != nil {
@@ -93,7 +94,7 @@ func (g *memGroups) pass(d time.Duration) {
 	}
 }
 
-func (g *memGroups) ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+func (g *memGroups) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
 	g.Coordinate("", c, req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			done(nil, clientutil.Coverage{}, err)

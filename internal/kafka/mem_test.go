@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
 
@@ -20,7 +21,7 @@ import (
 // test says otherwise.
 type memBackend struct {
 	mu       sync.Mutex
-	brokers  []Broker
+	brokers  []backend.Broker
 	topics   map[string]*memTopic
 	changed  chan struct{}
 	nextID   int
@@ -32,7 +33,7 @@ type memBackend struct {
 }
 
 type memTopic struct {
-	info  TopicInfo
+	info  backend.TopicInfo
 	parts []*memPartition
 }
 
@@ -44,23 +45,23 @@ func (b *memBackend) ClusterID() string   { return "mem-cluster" }
 func (b *memBackend) NodeID() int32       { return 1 }
 func (b *memBackend) ControllerID() int32 { return 1 }
 
-func (b *memBackend) Brokers(string) []Broker {
+func (b *memBackend) Brokers(string) []backend.Broker {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.brokers)
 }
 
-func (b *memBackend) Topic(name string) (TopicInfo, bool) {
+func (b *memBackend) Topic(name string) (backend.TopicInfo, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t, ok := b.topics[name]
 	if !ok {
-		return TopicInfo{}, false
+		return backend.TopicInfo{}, false
 	}
 	return t.info, true
 }
 
-func (b *memBackend) TopicByID(id [16]byte) (TopicInfo, bool) {
+func (b *memBackend) TopicByID(id [16]byte) (backend.TopicInfo, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, t := range b.topics {
@@ -68,23 +69,23 @@ func (b *memBackend) TopicByID(id [16]byte) (TopicInfo, bool) {
 			return t.info, true
 		}
 	}
-	return TopicInfo{}, false
+	return backend.TopicInfo{}, false
 }
 
-func (b *memBackend) TopicSummary(name string) (TopicInfo, bool) {
+func (b *memBackend) TopicSummary(name string) (backend.TopicInfo, bool) {
 	return withoutPartitions(b.Topic(name))
 }
 
-func (b *memBackend) TopicSummaryByID(id [16]byte) (TopicInfo, bool) {
+func (b *memBackend) TopicSummaryByID(id [16]byte) (backend.TopicInfo, bool) {
 	return withoutPartitions(b.TopicByID(id))
 }
 
-func withoutPartitions(info TopicInfo, ok bool) (TopicInfo, bool) {
+func withoutPartitions(info backend.TopicInfo, ok bool) (backend.TopicInfo, bool) {
 	info.Partitions = nil
 	return info, ok
 }
 
-func (b *memBackend) Topics() (list []TopicInfo) {
+func (b *memBackend) Topics() (list []backend.TopicInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
@@ -101,7 +102,7 @@ func (b *memBackend) TopicsChanged() <-chan struct{} {
 	return b.changed
 }
 
-func (b *memBackend) Partition(topic string, index int32) (Partition, error) {
+func (b *memBackend) Partition(topic string, index int32) (backend.Partition, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t, ok := b.topics[topic]
@@ -122,7 +123,7 @@ func (b *memBackend) growLocked(t *memTopic, n int) {
 			leader = b.leaderOf(t.info.Name, i)
 		}
 		t.parts = append(t.parts, &memPartition{epoch: 3})
-		t.info.Partitions = append(t.info.Partitions, PartitionInfo{
+		t.info.Partitions = append(t.info.Partitions, backend.PartitionInfo{
 			Index: i, Leader: leader, Epoch: 3, Replicas: []int32{1}, ISR: []int32{1},
 		})
 	}
@@ -159,7 +160,7 @@ func (b *memBackend) part(topic string, index int) *memPartition {
 
 // memPartition is a log of batches in memory.
 type memPartition struct {
-	TransactionalPartition // transactions are tested on real partitions
+	backend.TransactionalPartition // transactions are tested on real partitions
 
 	queueMu sync.Mutex
 	queue   []func() // appends that wait for Flush
@@ -173,14 +174,14 @@ type memPartition struct {
 	start    int64
 	epoch    int32
 	deposed  bool
-	closed   bool          // rings every watcher at once
-	elected  bool          // about to serve
-	adrift   bool          // nobody is known to lead
-	refuse   *AppendResult // of all appends
-	untimed  error         // records can't be found by time
-	follows  bool          // serves consumers of its rack though it does not lead
-	outdone  bool          // another one leads: a majority does not confirm this one
-	watchers map[Watcher]bool
+	closed   bool                  // rings every watcher at once
+	elected  bool                  // about to serve
+	adrift   bool                  // nobody is known to lead
+	refuse   *backend.AppendResult // of all appends
+	untimed  error                 // records can't be found by time
+	follows  bool                  // serves consumers of its rack though it does not lead
+	outdone  bool                  // another one leads: a majority does not confirm this one
+	watchers map[backend.Watcher]bool
 	armed    chan struct{} // told of each watch, unless nil
 	hold     bool          // commits wait for commit()
 	held     []func()      // in order
@@ -200,7 +201,7 @@ type memBatch struct {
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Append stores nothing before Flush, as a partition of a shard may.
-func (p *memPartition) Append(w Write, done func(AppendResult)) Flusher {
+func (p *memPartition) Append(w backend.Write, done func(backend.AppendResult)) backend.Flusher {
 	p.queueMu.Lock()
 	defer p.queueMu.Unlock()
 	p.queue = append(p.queue, func() { p.store(w.Batch, done) })
@@ -219,9 +220,9 @@ func (p *memPartition) Flush() {
 func (*memPartition) Copies(int) bool { return false }
 
 // add stores a batch without a request.
-func (p *memPartition) add(batch []byte) { p.store(batch, func(AppendResult) {}) }
+func (p *memPartition) add(batch []byte) { p.store(batch, func(backend.AppendResult) {}) }
 
-func (p *memPartition) store(batch []byte, done func(AppendResult)) {
+func (p *memPartition) store(batch []byte, done func(backend.AppendResult)) {
 	p.mu.Lock()
 	commit := func() { p.commitLocked(batch, done) }
 	if p.refuse != nil {
@@ -231,12 +232,12 @@ func (p *memPartition) store(batch []byte, done func(AppendResult)) {
 	}
 	if p.deposed {
 		p.mu.Unlock()
-		done(AppendResult{Err: kerr.NotLeaderForPartition})
+		done(backend.AppendResult{Err: kerr.NotLeaderForPartition})
 		return
 	}
 	if crc32.Checksum(batch[21:], castagnoli) != binary.BigEndian.Uint32(batch[17:]) {
 		p.mu.Unlock()
-		done(AppendResult{Err: Errorf(kerr.CorruptMessage, "checksum does not match")})
+		done(backend.AppendResult{Err: backend.Errorf(kerr.CorruptMessage, "checksum does not match")})
 		return
 	}
 	if p.hold {
@@ -248,7 +249,7 @@ func (p *memPartition) store(batch []byte, done func(AppendResult)) {
 }
 
 // commitLocked unlocks.
-func (p *memPartition) commitLocked(batch []byte, done func(AppendResult)) {
+func (p *memPartition) commitLocked(batch []byte, done func(backend.AppendResult)) {
 	b := slices.Clone(batch)
 	base := p.next
 	binary.BigEndian.PutUint64(b, uint64(base))
@@ -258,7 +259,7 @@ func (p *memPartition) commitLocked(batch []byte, done func(AppendResult)) {
 	p.wakeLocked()
 	start := p.start
 	p.mu.Unlock()
-	done(AppendResult{BaseOffset: base, LogStart: start, AppendTime: -1})
+	done(backend.AppendResult{BaseOffset: base, LogStart: start, AppendTime: -1})
 }
 
 func (p *memPartition) wakeLocked() {
@@ -299,11 +300,11 @@ func (p *memPartition) setLeading(leading bool, epoch int32) {
 	p.wakeLocked()
 }
 
-func (p *memPartition) offsetsLocked() Offsets {
-	return Offsets{Start: p.start, HighWatermark: p.next, LastStable: p.next, Epoch: p.epoch, Downloads: p.downloads}
+func (p *memPartition) offsetsLocked() backend.Offsets {
+	return backend.Offsets{Start: p.start, HighWatermark: p.next, LastStable: p.next, Epoch: p.epoch, Downloads: p.downloads}
 }
 
-func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
+func (p *memPartition) Read(r backend.Reading) (backend.Data, backend.Offsets, error) {
 	offset, maxBytes, minOne := r.Offset, r.MaxBytes, r.MinOne
 	if r.Follower {
 		return p.readFollower(offset, maxBytes, minOne)
@@ -323,7 +324,7 @@ func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
 	return data, offsets, err
 }
 
-func (p *memPartition) readLocked(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
+func (p *memPartition) readLocked(offset int64, maxBytes int, minOne bool) (backend.Data, backend.Offsets, error) {
 	if err := p.cold[offset]; err != nil && (maxBytes > 0 || minOne) {
 		return nil, p.offsetsLocked(), err
 	}
@@ -376,7 +377,7 @@ func (p *memPartition) outstanding() int {
 	return p.lent - p.released
 }
 
-func (p *memPartition) Offsets() (Offsets, bool) {
+func (p *memPartition) Offsets() (backend.Offsets, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.offsetsLocked(), !p.deposed
@@ -396,7 +397,7 @@ func (p *memPartition) setElecting(elected bool) {
 	p.wakeLocked()
 }
 
-func (p *memPartition) readFollower(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
+func (p *memPartition) readFollower(offset int64, maxBytes int, minOne bool) (backend.Data, backend.Offsets, error) {
 	p.mu.Lock()
 	follows, o := p.follows, p.offsetsLocked()
 	p.mu.Unlock()
@@ -411,7 +412,7 @@ func (p *memPartition) readFollower(offset int64, maxBytes int, minOne bool) (Da
 	return p.readLocked(offset, maxBytes, minOne)
 }
 
-func (p *memPartition) Watch(w Watcher, seen Offsets, leading bool) {
+func (p *memPartition) Watch(w backend.Watcher, seen backend.Offsets, leading bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.offsetsLocked() != seen || p.deposed == leading {
@@ -420,7 +421,7 @@ func (p *memPartition) Watch(w Watcher, seen Offsets, leading bool) {
 		return
 	}
 	if p.watchers == nil {
-		p.watchers = make(map[Watcher]bool)
+		p.watchers = make(map[backend.Watcher]bool)
 	}
 	p.watchers[w] = true
 	if p.armed != nil {
@@ -428,7 +429,7 @@ func (p *memPartition) Watch(w Watcher, seen Offsets, leading bool) {
 	}
 }
 
-func (p *memPartition) Unwatch(w Watcher) {
+func (p *memPartition) Unwatch(w backend.Watcher) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.watchers, w)
@@ -457,10 +458,10 @@ func (p *memPartition) OffsetForTimestamp(ctx context.Context, ts int64) (int64,
 	return -1, -1, -1, false, p.untimed
 }
 
-func (p *memPartition) Tiers() Tiers {
+func (p *memPartition) Tiers() backend.Tiers {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Tiers{Tiered: p.cold != nil, LocalStart: p.start, RemoteEnd: p.start}
+	return backend.Tiers{Tiered: p.cold != nil, LocalStart: p.start, RemoteEnd: p.start}
 }
 
 func (*memPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }
@@ -511,8 +512,8 @@ func (p *memPartition) EpochEnd(epoch int32) (int32, int64, error) {
 }
 
 // mustCreate makes a topic.
-func (b *memBackend) mustCreate(name string, partitions int32) TopicInfo {
-	made := b.CreateTopics(context.Background(), []CreateTopicSpec{{Name: name, Partitions: partitions, ReplicationFactor: 1}})
+func (b *memBackend) mustCreate(name string, partitions int32) backend.TopicInfo {
+	made := b.CreateTopics(context.Background(), []backend.CreateTopicSpec{{Name: name, Partitions: partitions, ReplicationFactor: 1}})
 	if made[0].Err != nil {
 		panic(fmt.Sprint("create ", name, ": ", made[0].Err))
 	}
@@ -544,5 +545,5 @@ func (p *memPartition) setStart(start, hw int64) {
 func (p *memPartition) replace(batch []byte) {
 	p.mu.Lock()
 	p.batches, p.start = p.batches[:0], p.next
-	p.commitLocked(batch, func(AppendResult) {})
+	p.commitLocked(batch, func(backend.AppendResult) {})
 }

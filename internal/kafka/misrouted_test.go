@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // The console leads its connections for all brokers to its own node.
 func TestConnectStandsForEveryBroker(t *testing.T) {
 	r := newRig(t, nil)
-	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
+	r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "other", Port: 9093})
 	inside := func(context.Context, string, string) (net.Conn, error) {
 		return r.srv.Connect(auth.Caller{Principal: auth.Anonymous}), nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -486,8 +487,8 @@ func TestFetchZstd(t *testing.T) {
 func TestProduceRecordErrors(t *testing.T) {
 	r := newRig(t, nil)
 	r.back.mustCreate("t", 1)
-	r.back.part("t", 0).refuse = &AppendResult{BaseOffset: -1, AppendTime: -1, Err: Errorf(kerr.InvalidTimestamp, "bad times"),
-		Records: []RecordError{{Index: 2, Message: "two"}, {Index: 7, Message: "seven"}}}
+	r.back.part("t", 0).refuse = &backend.AppendResult{BaseOffset: -1, AppendTime: -1, Err: backend.Errorf(kerr.InvalidTimestamp, "bad times"),
+		Records: []backend.RecordError{{Index: 2, Message: "two"}, {Index: 7, Message: "seven"}}}
 	for version := int16(3); version <= 13; version++ {
 		got := ask[*kmsg.ProduceResponse](r.dial(), produceReq("t", topicID(r, "t"), 0, -1, testBatch(10)), version).Topics[0].Partitions[0]
 		wantCode(t, fmt.Sprint("version ", version), got.ErrorCode, kerr.InvalidTimestamp)

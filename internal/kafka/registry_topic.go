@@ -3,12 +3,13 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-var errRegistryTopic = Errorf(kerr.InvalidTopicException, "%s belongs to the schema registry: use raftsman schema, or the registry's API", config.SchemasTopic)
+var errRegistryTopic = backend.Errorf(kerr.InvalidTopicException, "%s belongs to the schema registry: use raftsman schema, or the registry's API", config.SchemasTopic)
 
 // refuseRegistry keeps clients from writing to the schema registry's topic, trimming it and growing it.
 func (s *Server) refuseRegistry(topic string) error {

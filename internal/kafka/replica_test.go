@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -35,8 +36,8 @@ func TestPreferredReadReplica(t *testing.T) {
 	r.back.mustCreate("t", 4)
 	r.back.part("t", 0).add(testBatch(10))
 	r.back.mu.Lock()
-	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "h", Port: 1, Rack: "b"}, Broker{ID: 3, Host: "h", Port: 1, Rack: "b"},
-		Broker{ID: 4, Host: "h", Port: 1, Rack: "c"})
+	r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "h", Port: 1, Rack: "b"}, backend.Broker{ID: 3, Host: "h", Port: 1, Rack: "b"},
+		backend.Broker{ID: 4, Host: "h", Port: 1, Rack: "c"})
 	r.back.mu.Unlock()
 	for _, c := range []struct {
 		name    string
@@ -94,7 +95,7 @@ func TestLeaderReads(t *testing.T) {
 	r.back.part("t", 0).add(testBatch(10))
 	r.back.setInSync("t", 0, 1, 2)
 	r.back.mu.Lock()
-	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "h", Port: 1, Rack: "b"})
+	r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "h", Port: 1, Rack: "b"})
 	r.back.mu.Unlock()
 	req := fetchReq("t", topicID(r, "t"), 0, 0)
 	req.Rack = "b"
@@ -171,5 +172,5 @@ func TestFollowerFetchWaits(t *testing.T) {
 // follow appends what the leader sent.
 func (p *memPartition) follow(batch []byte) {
 	p.mu.Lock()
-	p.commitLocked(batch, func(AppendResult) {})
+	p.commitLocked(batch, func(backend.AppendResult) {})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/base/tracing"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/progress"
@@ -47,7 +48,7 @@ type Listener struct {
 // needed.
 type Options struct {
 	Listeners  []Listener
-	Backend    Backend
+	Backend    backend.Node
 	Forward    Forwarder // answers instead of a backend
 	Logger     *slog.Logger
 	Board      *jobs.Board
@@ -67,11 +68,11 @@ type Options struct {
 	// Gate authorizes requests; nil allows all, as in a Forwarder, whose nodes decide.
 	Gate *access.Gate
 	// Access has the users, ACLs and quotas. Their APIs need it.
-	Access AccessStore
+	Access backend.AccessStore
 	// Transactions serves their APIs, once Level has featurelevel.Transactions.
-	Transactions Transactions
+	Transactions backend.Transactions
 	// Shares serves ShareFetch and ShareAcknowledge, once Level has featurelevel.ShareGroups.
-	Shares Shares
+	Shares backend.Shares
 	// Progress reports on a group that this node coordinates. It may be nil.
 	Progress func(group string, details bool) []progress.Topic
 	// Writers hears of producers. It may be nil.
@@ -215,7 +216,7 @@ func (l *Limits) validate() error {
 // Server serves the Kafka protocol on its listeners.
 type Server struct {
 	opts    Options
-	backend Backend
+	backend backend.Node
 	log     *slog.Logger
 	metrics *metrics
 	apis    *apiTable

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -191,7 +192,7 @@ func TestFetchSessionTopicsChange(t *testing.T) {
 	}
 	const unknown = "id77/0 UNKNOWN_TOPIC_ID"
 	want("there", "[]", "["+unknown+"]")
-	if errs := r.back.DeleteTopics(t.Context(), []TopicInfo{info}, false); errs[0] != nil {
+	if errs := r.back.DeleteTopics(t.Context(), []backend.TopicInfo{info}, false); errs[0] != nil {
 		t.Fatal(errs[0])
 	}
 	want("deleted", "[t/0 UNKNOWN_TOPIC_OR_PARTITION]", "[id1/0 UNKNOWN_TOPIC_OR_PARTITION "+unknown+"]")

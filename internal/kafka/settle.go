@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // Reads wait elections out. A new leader serves nothing before the first entry of
@@ -22,7 +24,7 @@ type asked struct {
 
 // electing is a partition whose election is under way.
 type electing struct {
-	Partition
+	backend.Partition
 	epoch int32
 }
 

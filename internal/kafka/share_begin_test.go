@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // lateShares begins the second partition at the third attempt. The first attempt fails.
@@ -14,7 +16,7 @@ type lateShares struct {
 	begins atomic.Int32
 }
 
-func (l *lateShares) Begin(Partition, string) (bool, error) {
+func (l *lateShares) Begin(backend.Partition, string) (bool, error) {
 	n := l.begins.Add(1)
 	if n == 2 {
 		return false, kerr.NotLeaderForPartition

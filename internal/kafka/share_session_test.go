@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -24,12 +25,12 @@ type endlessShares struct {
 	releasing          chan struct{} // if set, Release waits for it
 }
 
-func (*endlessShares) Begin(p Partition, _ string) (bool, error) {
+func (*endlessShares) Begin(p backend.Partition, _ string) (bool, error) {
 	_, err := leading(p, -1)
 	return err == nil, err
 }
 
-func (e *endlessShares) Acquire(p Partition, f delivery.Fetch) (delivery.Acquired, error) {
+func (e *endlessShares) Acquire(p backend.Partition, f delivery.Fetch) (delivery.Acquired, error) {
 	e.attempts.Add(1)
 	if _, err := leading(p, -1); err != nil || e.empty.Load() || !f.MinOne && f.MaxBytes < 4 {
 		return delivery.Acquired{}, err
@@ -37,7 +38,7 @@ func (e *endlessShares) Acquire(p Partition, f delivery.Fetch) (delivery.Acquire
 	return delivery.Acquired{Ranges: []share.Range{{First: 5, End: 7, Deliveries: 3}}, Records: 2, Alone: e.alone.Load(), Pieces: [][]byte{{1, 2}, {3, 4}}, Bytes: 4}, nil
 }
 
-func (e *endlessShares) Acknowledge(p Partition, _, _ string, acks []share.Ack) func() error {
+func (e *endlessShares) Acknowledge(p backend.Partition, _, _ string, acks []share.Ack) func() error {
 	_, err := leading(p, -1)
 	if share.ValidateAcks(acks) != nil {
 		err = kerr.InvalidRequest

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -29,7 +30,7 @@ func coldRig(t *testing.T) (r *rig, cold *memPartition) {
 		r.back.part("t", i%3).add(testBatch(10))
 	}
 	cold = r.back.part("t", 1)
-	cold.setCold(1, ErrPending)
+	cold.setCold(1, backend.ErrPending)
 	return r, cold
 }
 
@@ -106,7 +107,7 @@ func TestStorageErrorIsPaced(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the fetch has not parked")
 	}
-	cold.setCold(1, ErrPending) // the next attempt must not hide the error
+	cold.setCold(1, backend.ErrPending) // the next attempt must not hide the error
 	resp, _ := c.receive(req, id)
 	wantCode(t, "the cold partition", resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.KafkaStorageError)
 	if took := time.Since(began); took < storageBackoff || r.logs.String() != logged {
@@ -131,7 +132,7 @@ func TestRemoteSearches(t *testing.T) {
 	for i := range partitions {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: int32(i), CurrentLeaderEpoch: -1})
 		if i > 0 {
-			r.back.part("t", i).setCold(0, ErrPending)
+			r.back.part("t", i).setCold(0, backend.ErrPending)
 		}
 	}
 	awaitSearches := func(want int32) {

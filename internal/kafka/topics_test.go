@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -69,7 +70,7 @@ func TestAutoCreate(t *testing.T) {
 		{"internal", true, true, 9, "__consumer_offsets", kerr.UnknownTopicOrPartition, false},
 	} {
 		r := newRig(t, nil)
-		r.back.setDefaults(Defaults{AutoCreate: c.server, Partitions: 2, ReplicationFactor: 1})
+		r.back.setDefaults(backend.Defaults{AutoCreate: c.server, Partitions: 2, ReplicationFactor: 1})
 		got := ask[*kmsg.MetadataResponse](r.dial(), metadataReq(c.client, c.topic), c.version).Topics[0]
 		wantCode(t, c.name, got.ErrorCode, c.want)
 		if _, ok := r.back.Topic(c.topic); ok != c.made || ok != (len(got.Partitions) == 2) {
@@ -86,8 +87,8 @@ func TestAutoCreateUnderWay(t *testing.T) {
 		want *kerr.Error
 	}{
 		{"created", nil, nil},
-		{"can't now", Errorf(kerr.RequestTimedOut, "etcd is unreachable"), kerr.LeaderNotAvailable},
-		{"too few nodes", Errorf(kerr.InvalidReplicationFactor, "3 of 1"), kerr.UnknownTopicOrPartition},
+		{"can't now", backend.Errorf(kerr.RequestTimedOut, "etcd is unreachable"), kerr.LeaderNotAvailable},
+		{"too few nodes", backend.Errorf(kerr.InvalidReplicationFactor, "3 of 1"), kerr.UnknownTopicOrPartition},
 		{"raftsman-cli", kerr.InvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		{"can't ever", kerr.InvalidPartitions, kerr.InvalidPartitions},
 		{"unexpected", errors.New("boom"), kerr.UnknownServerError},
@@ -126,11 +127,14 @@ func TestAutoCreateWithoutLeaders(t *testing.T) {
 
 // leaderless is a node whose topics wait for leaders in vain.
 type leaderless struct {
-	Backend
-	topics map[string]TopicInfo
+	backend.Node
+	topics map[string]backend.TopicInfo
 }
 
-func (b leaderless) Topic(name string) (TopicInfo, bool) { t, ok := b.topics[name]; return t, ok }
+func (b leaderless) Topic(name string) (backend.TopicInfo, bool) {
+	t, ok := b.topics[name]
+	return t, ok
+}
 
 func (leaderless) AwaitLeaders(ctx context.Context, _ []string) { <-ctx.Done() }
 
@@ -138,9 +142,9 @@ func (leaderless) AwaitLeaders(ctx context.Context, _ []string) { <-ctx.Done() }
 // is answered sooner.
 func TestLostLeadersAreAwaitedShortly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{backend: leaderless{topics: map[string]TopicInfo{
-			"new":  {Partitions: []PartitionInfo{{Leader: -1, Epoch: -1, Unled: true}}},
-			"lost": {Partitions: []PartitionInfo{{Leader: -1, Epoch: -1}}},
+		s := &Server{backend: leaderless{topics: map[string]backend.TopicInfo{
+			"new":  {Partitions: []backend.PartitionInfo{{Leader: -1, Epoch: -1, Unled: true}}},
+			"lost": {Partitions: []backend.PartitionInfo{{Leader: -1, Epoch: -1}}},
 		}}}
 		s.opts.Limits.LeaderWait, s.opts.Limits.MetadataWait = time.Second, time.Minute
 		for topic, want := range map[string]time.Duration{"new": time.Minute, "lost": time.Second} {

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/raftsman/raftsman/internal/base/tracing"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
 
@@ -100,7 +101,7 @@ func (x *exchange) endTrace(now time.Time) {
 	span.End(trace.WithTimestamp(now))
 }
 
-func (s *Server) endPart(span tracing.Span, p *tracedPart, res *AppendResult, now time.Time) {
+func (s *Server) endPart(span tracing.Span, p *tracedPart, res *backend.AppendResult, now time.Time) {
 	if p.settled.IsZero() { // the client's time was up
 		p.settled = now
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
@@ -33,7 +34,7 @@ func (x *exchange) hasTransactions() error {
 	if x.conn.librdkafka.Load() {
 		code = kerr.TransactionalIDAuthorizationFailed
 	}
-	return Errorf(code, "transactions need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
+	return backend.Errorf(code, "transactions need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
 }
 
 // txnVersions are the first versions of an API that have something; never is for what none has.
@@ -50,8 +51,8 @@ var txnVersionsOf = map[kmsg.Key]txnVersions{
 	kmsg.TxnOffsetCommit:    {fenced: never, abortable: 4, v2: 5},
 }
 
-func (x *exchange) transactor(id string, producer int64, epoch int16) Transactor {
-	return Transactor{
+func (x *exchange) transactor(id string, producer int64, epoch int16) backend.Transactor {
+	return backend.Transactor{
 		ID: id, Producer: txn.Producer{ID: producer, Epoch: epoch},
 		V2: x.version >= txnVersionsOf[kmsg.Key(x.api.key)].v2, Connection: x.conn.serial,
 	}

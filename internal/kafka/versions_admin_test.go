@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -121,7 +122,7 @@ var adminCases = map[int16]versionCase{
 			wantCode(t, "leads already", ps[0].ErrorCode, kerr.ElectionNotNeeded)
 			wantCode(t, "led by node 2", ps[1].ErrorCode, nil)
 			wantCode(t, "not there", ps[2].ErrorCode, kerr.UnknownTopicOrPartition)
-			if want := []TopicPartition{{"t", 1}}; !slices.Equal(r.back.electedNow(), want) {
+			if want := []backend.TopicPartition{{Topic: "t", Index: 1}}; !slices.Equal(r.back.electedNow(), want) {
 				t.Errorf("elected %v", r.back.electedNow())
 			}
 		},
@@ -178,8 +179,8 @@ var adminCases = map[int16]versionCase{
 	},
 	46: {
 		func(r *rig, v int16) kmsg.Request {
-			r.back.moving = []Moving{
-				{TopicPartition{"s", 0}, []int32{1, 2}, []int32{2}, []int32{1}}, {TopicPartition{"t", 2}, []int32{3, 1}, []int32{3}, []int32{1}},
+			r.back.moving = []backend.Moving{
+				{TopicPartition: backend.TopicPartition{Topic: "s", Index: 0}, Replicas: []int32{1, 2}, Adding: []int32{2}, Removing: []int32{1}}, {TopicPartition: backend.TopicPartition{Topic: "t", Index: 2}, Replicas: []int32{3, 1}, Adding: []int32{3}, Removing: []int32{1}},
 			}
 			req := kmsg.NewPtrListPartitionReassignmentsRequest()
 			rt := kmsg.NewListPartitionReassignmentsRequestTopic()

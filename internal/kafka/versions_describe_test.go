@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 func init() {
@@ -75,7 +77,7 @@ var describeCases = map[int16]versionCase{
 			if v == 0 && len(got) != 0 {
 				t.Errorf("client metrics: %v", got)
 			}
-			if v > 0 && (len(got) != 2 || !slices.Equal(got[ConfigBroker], []string{"1", "2"}) || !slices.Contains(got[ConfigTopic], "t")) {
+			if v > 0 && (len(got) != 2 || !slices.Equal(got[backend.ConfigBroker], []string{"1", "2"}) || !slices.Contains(got[backend.ConfigTopic], "t")) {
 				t.Errorf("%v", got)
 			}
 		},
@@ -111,7 +113,7 @@ func describeQuorum(topic string) *kmsg.DescribeQuorumRequest {
 func TestDescribeQuorumWithoutOne(t *testing.T) {
 	resp := ask[*kmsg.DescribeQuorumResponse](newRig(t, nil).dial(), describeQuorum("t"), 2)
 	wantCode(t, "a topic", resp.Topics[0].Partitions[0].ErrorCode, kerr.UnknownTopicOrPartition)
-	wantCode(t, "no leader", describeMetadata(Quorum{Leader: -1, Voters: []int32{1}}).ErrorCode, kerr.LeaderNotAvailable)
+	wantCode(t, "no leader", describeMetadata(backend.Quorum{Leader: -1, Voters: []int32{1}}).ErrorCode, kerr.LeaderNotAvailable)
 }
 
 func describeTopics(limit int32, cursor *kmsg.DescribeTopicPartitionsRequestCursor, topics ...string) *kmsg.DescribeTopicPartitionsRequest {
@@ -129,14 +131,14 @@ func describeTopics(limit int32, cursor *kmsg.DescribeTopicPartitionsRequestCurs
 func TestDescribeTopicPartitionsByCursor(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial()
-	var want []TopicPartition
+	var want []backend.TopicPartition
 	for _, info := range r.back.Topics() {
 		for _, p := range info.Partitions {
-			want = append(want, TopicPartition{info.Name, p.Index})
+			want = append(want, backend.TopicPartition{Topic: info.Name, Index: p.Index})
 		}
 	}
 	for _, limit := range []int32{-1, 1, 2, 3, int32(len(want)), 5000} {
-		var got []TopicPartition
+		var got []backend.TopicPartition
 		var cursor *kmsg.DescribeTopicPartitionsRequestCursor
 		for {
 			resp := ask[*kmsg.DescribeTopicPartitionsResponse](c, describeTopics(limit, cursor), 0)
@@ -144,7 +146,7 @@ func TestDescribeTopicPartitionsByCursor(t *testing.T) {
 			for _, topic := range resp.Topics {
 				wantCode(t, *topic.Topic, topic.ErrorCode, nil)
 				for _, p := range topic.Partitions {
-					got = append(got, TopicPartition{*topic.Topic, p.Partition})
+					got = append(got, backend.TopicPartition{Topic: *topic.Topic, Index: p.Partition})
 					here++
 				}
 			}
@@ -183,8 +185,8 @@ func TestDescribeTopicPartitionsFalseCursor(t *testing.T) {
 func TestListConfigResourcesByType(t *testing.T) {
 	c := newRig(t, nil).dial()
 	req := kmsg.NewPtrListConfigResourcesRequest()
-	req.ResourceTypes = []int8{ConfigBroker, int8(kmsg.ConfigResourceTypeGroupConfig)}
-	if resp := ask[*kmsg.ListConfigResourcesResponse](c, req, 1); resp.ErrorCode != 0 || len(resp.ConfigResources) != 1 || resp.ConfigResources[0].Type != ConfigBroker {
+	req.ResourceTypes = []int8{backend.ConfigBroker, int8(kmsg.ConfigResourceTypeGroupConfig)}
+	if resp := ask[*kmsg.ListConfigResourcesResponse](c, req, 1); resp.ErrorCode != 0 || len(resp.ConfigResources) != 1 || resp.ConfigResources[0].Type != backend.ConfigBroker {
 		t.Errorf("%+v", resp)
 	}
 	req.ResourceTypes = []int8{99}

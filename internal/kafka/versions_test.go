@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // versionCase asks one API at one version and checks the answer.
@@ -302,7 +304,7 @@ var versionCases = map[int16]versionCase{
 		func(r *rig, v int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeClusterRequest()
 			req.EndpointType, req.IncludeFencedBrokers, req.IncludeClusterAuthorizedOperations = 1, true, true
-			r.back.absent = []Broker{{ID: 3, Host: "gone", Port: 9094}}
+			r.back.absent = []backend.Broker{{ID: 3, Host: "gone", Port: 9094}}
 			return req
 		},
 		func(t *testing.T, r *rig, v int16, resp kmsg.Response) {
@@ -350,7 +352,7 @@ func TestEveryVersion(t *testing.T) {
 					change = withTransactions
 				}
 				r := newRig(t, change)
-				r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
+				r.back.brokers = append(r.back.brokers, backend.Broker{ID: 2, Host: "other", Port: 9093})
 				r.back.mustCreate("t", 3)
 				r.back.mustCreate("s", 1)
 				r.back.setLeader("t", 1, 2, 8)

@@ -11,12 +11,13 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 )
 
 // fencing is a coordinator with the id "tx", which has fenced every producer. internal/testkit/testcluster
 // tests transactions themselves.
-type fencing struct{ Transactions }
+type fencing struct{ backend.Transactions }
 
 func withTransactions(o *Options) {
 	o.Transactions, o.Level = fencing{}, func() int { return featurelevel.Transactions }
@@ -24,10 +25,10 @@ func withTransactions(o *Options) {
 
 var ongoing = txn.State{Producer: txn.Producer{ID: 7, Epoch: 2}, Phase: txn.Ongoing, Timeout: time.Second, Partitions: []txn.Partition{{Topic: "t"}, {Topic: "t", Index: 2}}}
 
-func (fencing) AddToTransaction(context.Context, Transactor, []txn.Partition) error {
+func (fencing) AddToTransaction(context.Context, backend.Transactor, []txn.Partition) error {
 	return kerr.ProducerFenced
 }
-func (fencing) AddGroupToTransaction(context.Context, Transactor, string) error {
+func (fencing) AddGroupToTransaction(context.Context, backend.Transactor, string) error {
 	return kerr.ProducerFenced
 }
 func (fencing) DescribeTransaction(context.Context, string) (txn.State, error) { return ongoing, nil }
@@ -35,14 +36,14 @@ func (fencing) AbortInPartition(context.Context, txn.Producer, int32, txn.Partit
 	return nil
 }
 
-func (fencing) EndTransaction(_ context.Context, by Transactor, _ bool) (txn.Producer, error) {
+func (fencing) EndTransaction(_ context.Context, by backend.Transactor, _ bool) (txn.Producer, error) {
 	if by.V2 {
 		return ongoing.Producer, nil
 	}
 	return txn.Nobody, kerr.ProducerFenced
 }
 
-func (fencing) CommitInTransaction(_ context.Context, _ Transactor, _ GroupClient, _ *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
+func (fencing) CommitInTransaction(_ context.Context, _ backend.Transactor, _ backend.GroupClient, _ *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
 	done(nil, kerr.TransactionAbortable)
 }
 

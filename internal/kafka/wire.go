@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kbin"
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/raftsman/raftsman/internal/kafka/backend"
+)
 
 // encoder appends Kafka primitives for the responses that are written by
 // hand. Its strings must not exceed MaxString.
@@ -64,7 +68,7 @@ func (e *encoder) currentLeader(tag uint32, h leaderHint) {
 }
 
 // endTags ends a response: tag 0 has the addresses of the hinted leaders.
-func (e *encoder) endTags(nodes []Broker) {
+func (e *encoder) endTags(nodes []backend.Broker) {
 	if len(nodes) == 0 {
 		e.noTags()
 		return
@@ -77,7 +81,7 @@ func (e *encoder) endTags(nodes []Broker) {
 	e.b = append(e.b, in.b...)
 }
 
-func (e *encoder) brokers(nodes []Broker) {
+func (e *encoder) brokers(nodes []backend.Broker) {
 	e.count(len(nodes))
 	for _, n := range nodes {
 		e.i32(n.ID)
@@ -97,7 +101,7 @@ func (e *encoder) failure(err error) {
 // message writes an error message, which may be too long.
 func (e *encoder) message(v *string) { e.nullableStr(shortened(v)) }
 
-func rackOf(b Broker) *string {
+func rackOf(b backend.Broker) *string {
 	if b.Rack == "" {
 		return nil
 	}

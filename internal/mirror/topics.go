@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -62,10 +62,10 @@ func (s *Service) plannerOf(v *cluster.View, name string, m cluster.Mirror) plan
 // create validates topics as a client's CreateTopics would, and writes them as the controller.
 func (r *round) create(ctx context.Context, p planner, topics []source.Topic) {
 	factor := cmp.Or(r.mirror.ReplicationFactor, r.opts.Broker.Defaults().ReplicationFactor)
-	specs := make([]kafka.CreateTopicSpec, len(topics))
+	specs := make([]backend.CreateTopicSpec, len(topics))
 	for i, t := range topics {
 		settings, _ := p.settings(cluster.Topic{}, t)
-		specs[i] = kafka.CreateTopicSpec{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: factor, Config: settings, ValidateOnly: true}
+		specs[i] = backend.CreateTopicSpec{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: factor, Config: settings, ValidateOnly: true}
 	}
 	var valid []cluster.NewTopic
 	for i, checked := range r.opts.Broker.CreateTopics(ctx, specs) {

@@ -6,7 +6,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/delivery"
 	"github.com/raftsman/raftsman/internal/delivery/deadletter"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/raftnet"
@@ -47,8 +47,8 @@ func (p claimPeers) Call(ctx context.Context, node int32, msg []byte) ([]byte, e
 
 func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config map[string]string) error {
 	d := n.broker.Defaults()
-	spec := kafka.CreateTopicSpec{Name: name, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Config: config, Automatic: true}
-	return n.broker.CreateTopics(ctx, []kafka.CreateTopicSpec{spec})[0].Err
+	spec := backend.CreateTopicSpec{Name: name, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Config: config, Automatic: true}
+	return n.broker.CreateTopics(ctx, []backend.CreateTopicSpec{spec})[0].Err
 }
 
 func (n *Node) shareReport(p *partition.Partition, g *share.Group) *share.Report {

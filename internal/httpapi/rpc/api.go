@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/security/access"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -45,8 +46,8 @@ type Backend interface {
 	httpapi.Operator
 	NodeID() int32
 	ClusterID() string
-	Topic(name string) (kafka.TopicInfo, bool)
-	Topics() []kafka.TopicInfo
+	Topic(name string) (backend.TopicInfo, bool)
+	Topics() []backend.TopicInfo
 	// TopicsChanged returns a channel that is closed at the next change of topics,
 	// leaders, replicas in sync or live nodes. Take it before looking.
 	TopicsChanged() <-chan struct{}

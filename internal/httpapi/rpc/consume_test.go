@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/base/dial"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -25,8 +25,8 @@ type failing struct {
 
 func (failing) Peer(int32) Peer { return Peer{HTTP: "127.0.0.1:1", Alive: true, Fit: true} }
 
-func (failing) Topic(string) (kafka.TopicInfo, bool) {
-	return kafka.TopicInfo{Name: "t", Partitions: []kafka.PartitionInfo{{Leader: 1, ISR: []int32{1}}}}, true
+func (failing) Topic(string) (backend.TopicInfo, bool) {
+	return backend.TopicInfo{Name: "t", Partitions: []backend.PartitionInfo{{Leader: 1, ISR: []int32{1}}}}, true
 }
 
 func (f failing) Connect(caller auth.Caller) net.Conn {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/security/access"
 )
@@ -108,7 +108,7 @@ func told(err error, message string) error {
 }
 
 // checkPartition refuses a partition that the topic does not have.
-func checkPartition(topic *kafka.TopicInfo, p int32) error {
+func checkPartition(topic *backend.TopicInfo, p int32) error {
 	if p < 0 || int(p) >= len(topic.Partitions) {
 		return refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", topic.Name, p, len(topic.Partitions))
 	}

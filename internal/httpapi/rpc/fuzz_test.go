@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -27,13 +27,13 @@ func (lonely) Snapshot() health.Snapshot           { return health.Snapshot{View
 func (lonely) Health(*health.Reader) health.Report { return health.Report{} }
 func (lonely) NodeID() int32                       { return 1 }
 func (lonely) ClusterID() string                   { return "c" }
-func (lonely) Topics() []kafka.TopicInfo           { return []kafka.TopicInfo{aTopic} }
+func (lonely) Topics() []backend.TopicInfo         { return []backend.TopicInfo{aTopic} }
 func (lonely) Peer(int32) Peer                     { return Peer{} }
 func (lonely) TopicsChanged() <-chan struct{}      { return nil }
 
-var aTopic = kafka.TopicInfo{Name: "t", ID: [16]byte{1}, Partitions: []kafka.PartitionInfo{{Index: 0, Leader: -1}, {Index: 1, Leader: -1}}}
+var aTopic = backend.TopicInfo{Name: "t", ID: [16]byte{1}, Partitions: []backend.PartitionInfo{{Index: 0, Leader: -1}, {Index: 1, Leader: -1}}}
 
-func (lonely) Topic(name string) (kafka.TopicInfo, bool) { return aTopic, name == "t" }
+func (lonely) Topic(name string) (backend.TopicInfo, bool) { return aTopic, name == "t" }
 
 func (lonely) Connect(auth.Caller) net.Conn {
 	near, far := net.Pipe()

@@ -19,7 +19,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/base/tracing"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -82,7 +82,7 @@ func (h records) Produce(ctx context.Context, req *connect.Request[v1.ProduceReq
 }
 
 // appendAll sends batches to their leaders.
-func (g *Gateway) appendAll(ctx context.Context, info *kafka.TopicInfo, req *connect.Request[v1.ProduceRequest], batches []*batch) {
+func (g *Gateway) appendAll(ctx context.Context, info *backend.TopicInfo, req *connect.Request[v1.ProduceRequest], batches []*batch) {
 	if len(batches) == 0 {
 		return
 	}
@@ -101,7 +101,7 @@ func outOfSequence(err error) bool {
 }
 
 // checkProduce checks a request.
-func (g *Gateway) checkProduce(msg *v1.ProduceRequest) (kafka.TopicInfo, error) {
+func (g *Gateway) checkProduce(msg *v1.ProduceRequest) (backend.TopicInfo, error) {
 	info, err := g.topic(msg.Topic)
 	if err != nil {
 		return info, err
@@ -132,7 +132,7 @@ func (g *Gateway) checkProduce(msg *v1.ProduceRequest) (kafka.TopicInfo, error) 
 }
 
 // topic finds a topic.
-func (g *Gateway) topic(name string) (kafka.TopicInfo, error) {
+func (g *Gateway) topic(name string) (backend.TopicInfo, error) {
 	info, ok := g.backend.Topic(name)
 	if !ok {
 		return info, refuse(connect.CodeNotFound, "there is no topic %.250q; TopicService.CreateTopic creates one", name)
@@ -141,7 +141,7 @@ func (g *Gateway) topic(name string) (kafka.TopicInfo, error) {
 }
 
 // split makes a batch for each partition.
-func (g *Gateway) split(info *kafka.TopicInfo, msg *v1.ProduceRequest) []*batch {
+func (g *Gateway) split(info *backend.TopicInfo, msg *v1.ProduceRequest) []*batch {
 	byIndex := make(map[int32]*batch)
 	var all []*batch
 	keyed := kgo.StickyKeyPartitioner(nil).ForTopic(info.Name)
@@ -173,7 +173,7 @@ func (g *Gateway) split(info *kafka.TopicInfo, msg *v1.ProduceRequest) []*batch 
 var turns atomic.Uint32
 
 // anyPartition is one that has a leader, if there is one.
-func (g *Gateway) anyPartition(info *kafka.TopicInfo) int32 {
+func (g *Gateway) anyPartition(info *backend.TopicInfo) int32 {
 	n, first := len(info.Partitions), int(turns.Add(1))
 	for i := range n {
 		if p := &info.Partitions[(first+i)%n]; p.Leader > 0 && g.backend.Peer(p.Leader).Alive {
@@ -185,7 +185,7 @@ func (g *Gateway) anyPartition(info *kafka.TopicInfo) int32 {
 
 // stampAll gives batches their producer id and numbers. done is called when it is
 // known what became of them.
-func (g *Gateway) stampAll(ctx context.Context, info *kafka.TopicInfo, own *v1.Producer, batches []*batch) (done func()) {
+func (g *Gateway) stampAll(ctx context.Context, info *backend.TopicInfo, own *v1.Producer, batches []*batch) (done func()) {
 	if own != nil {
 		batches[0].stamp = own
 		return func() {}
@@ -218,7 +218,7 @@ func (g *Gateway) stampAll(ctx context.Context, info *kafka.TopicInfo, own *v1.P
 
 // append sends a batch to its partition's leader until it is known what became of
 // it.
-func (g *Gateway) append(ctx context.Context, hops int, info *kafka.TopicInfo, c v1.Compression, b *batch) {
+func (g *Gateway) append(ctx context.Context, hops int, info *backend.TopicInfo, c v1.Compression, b *batch) {
 	var encoded []byte
 	for {
 		changed := g.backend.TopicsChanged()
@@ -287,7 +287,7 @@ func (g *Gateway) appendHere(ctx context.Context, topic string, b *batch, encode
 		return true, errors.New("BUG: the answer to a batch is not about one")
 	}
 	r := &topics[0].Partitions[0]
-	if r.ErrorMessage != nil && *r.ErrorMessage == kafka.UnknownProducerMessage {
+	if r.ErrorMessage != nil && *r.ErrorMessage == backend.UnknownProducerMessage {
 		return false, kerr.OutOfOrderSequenceNumber // a retry here could overtake the client's earlier request
 	}
 	if err := kafkaError(r.ErrorCode, r.ErrorMessage); err != nil {

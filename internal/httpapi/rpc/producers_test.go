@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +29,7 @@ func TestProducersKeepCount(t *testing.T) {
 		ids++
 		return &v1.Producer{Id: ids}, nil
 	})}
-	info := &kafka.TopicInfo{Name: "t", ID: [16]byte{1}}
+	info := &backend.TopicInfo{Name: "t", ID: [16]byte{1}}
 	send := func(records int, err error, doubtful bool) *v1.Producer {
 		b := &batch{index: 3, records: make([]*v1.Record, records)}
 		done := g.stampAll(t.Context(), info, nil, []*batch{b})
@@ -81,12 +81,12 @@ type dying struct {
 	stays bool // it leads afterwards too
 }
 
-func (d dying) Topic(string) (kafka.TopicInfo, bool) {
+func (d dying) Topic(string) (backend.TopicInfo, bool) {
 	leader := int32(1)
 	if *d.taken > 0 && !d.stays {
 		leader = -1
 	}
-	return kafka.TopicInfo{Name: "t", ID: aTopic.ID, Partitions: []kafka.PartitionInfo{{Leader: leader}}}, true
+	return backend.TopicInfo{Name: "t", ID: aTopic.ID, Partitions: []backend.PartitionInfo{{Leader: leader}}}, true
 }
 
 func (d dying) Connect(auth.Caller) net.Conn {
@@ -134,7 +134,7 @@ func TestForgottenProducers(t *testing.T) {
 		ids++
 		return &v1.Producer{Id: ids}, nil
 	})}
-	info := &kafka.TopicInfo{Name: "t", ID: [16]byte{1}}
+	info := &backend.TopicInfo{Name: "t", ID: [16]byte{1}}
 	stamped := func(b *batch) (done func()) { return g.stampAll(t.Context(), info, nil, []*batch{b}) }
 	first, second := stamped(&batch{records: make([]*v1.Record, 2)}), stamped(&batch{records: make([]*v1.Record, 2)})
 	first()

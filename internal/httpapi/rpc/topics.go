@@ -17,7 +17,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -79,7 +79,7 @@ func (h topics) ListTopics(ctx context.Context, req *connect.Request[v1.ListTopi
 	return connect.NewResponse(resp), nil
 }
 
-func summary(t *kafka.TopicInfo) *v1.TopicSummary {
+func summary(t *backend.TopicInfo) *v1.TopicSummary {
 	s := &v1.TopicSummary{Name: t.Name, TopicId: uuid.UUID(t.ID).String(), Partitions: int32(len(t.Partitions)), Internal: t.Internal}
 	for i := range t.Partitions {
 		p := &t.Partitions[i]

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // codeOf is the one place where errors become Kafka codes.
@@ -43,5 +43,5 @@ func unknownCode(code int16) bool {
 
 // gapCode says whether a node may have refused a batch because the one before it is missing.
 func gapCode(code int16) bool {
-	return code == kerr.OutOfOrderSequenceNumber.Code || code == codeOf(kafka.ErrUnknownProducer)
+	return code == kerr.OutOfOrderSequenceNumber.Code || code == codeOf(backend.ErrUnknownProducer)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // A client's share session has one session at each of its leaders, on a link of its own. Closing the
@@ -226,9 +227,9 @@ func (op *shareOp) fail(id int32, acked []kafka.SharePartition, err error) {
 		errors.Is(err, kerr.ShareSessionLimitReached) && len(op.nodes) == 0 && len(op.wanted) <= 1 {
 		op.refusal = err
 	}
-	lost := kafka.Errorf(kerr.NotLeaderForPartition, "the gateway has no share session at the partition's leader")
+	lost := backend.Errorf(kerr.NotLeaderForPartition, "the gateway has no share session at the partition's leader")
 	if errors.As(err, new(*kerr.Error)) { // other errors name the node's address
-		lost = kafka.Errorf(kerr.NotLeaderForPartition, "%v: %v", lost, err)
+		lost = backend.Errorf(kerr.NotLeaderForPartition, "%v: %v", lost, err)
 	}
 	for _, p := range acked {
 		op.call.Result(p).AckErr = lost

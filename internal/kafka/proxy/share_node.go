@@ -10,9 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-var errAckOmitted = kafka.Errorf(kerr.UnknownServerError, "the partition's leader gave no result for the acknowledgement")
+var errAckOmitted = backend.Errorf(kerr.UnknownServerError, "the partition's leader gave no result for the acknowledgement")
 
 // shareNode is a share session at one node. All of its requests are ShareFetch.
 type shareNode struct {
@@ -244,5 +245,5 @@ func shareError(code int16, message *string) error {
 	if code == 0 || message == nil {
 		return kerr.ErrorForCode(code)
 	}
-	return kafka.Errorf(kerr.TypedErrorForCode(code), "%s", *message)
+	return backend.Errorf(kerr.TypedErrorForCode(code), "%s", *message)
 }

@@ -1,4 +1,4 @@
-package kafka
+package backend
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 )
 
 // AccessStore has the cluster's users, ACLs and quotas. What was changed is in force on this node
-// when a method returns. Errors are as those of a Backend.
+// when a method returns. Errors are as those of a Node.
 type AccessStore interface {
 	// Policy does not block. It is nil while the node has no metadata.
 	Policy() *auth.Policy

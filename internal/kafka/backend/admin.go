@@ -1,7 +1,9 @@
-package kafka
+package backend
 
 import (
 	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
@@ -97,6 +99,13 @@ type CreatePartitionsSpec struct {
 	Count       int32
 	Assignments [][]int32
 }
+
+// Types of resources that have configurations.
+const (
+	ConfigTopic  = int8(kmsg.ConfigResourceTypeTopic)
+	ConfigBroker = int8(kmsg.ConfigResourceTypeBroker)
+	ConfigGroup  = int8(kmsg.ConfigResourceTypeGroupConfig)
+)
 
 // ConfigResource is what has configurations: a topic or group, by name; a broker, by
 // number; or all brokers, without a name.

@@ -1,4 +1,4 @@
-package kafka
+package backend
 
 import (
 	"time"
@@ -8,7 +8,7 @@ import (
 )
 
 // Shares delivers records to share groups. The first four methods are those of [delivery.Service], for
-// the partitions of a [Backend] and with Kafka's error codes.
+// the partitions of a [Node] and with Kafka's error codes.
 type Shares interface {
 	Begin(p Partition, group string) (begun bool, err error)
 	Acquire(p Partition, f delivery.Fetch) (delivery.Acquired, error)

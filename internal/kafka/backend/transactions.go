@@ -1,4 +1,4 @@
-package kafka
+package backend
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 // Transactions is what the transactional APIs ask of a node. Methods block until their result is
-// committed. Errors are as those of a Backend, with the codes of the newest API versions.
+// committed. Errors are as those of a Node, with the codes of the newest API versions.
 type Transactions interface {
 	// TransactionCoordinator is Groups.GroupCoordinator for a transactional id.
 	TransactionCoordinator(ctx context.Context, id string) (node int32, err error)

@@ -1,4 +1,4 @@
-package kafka
+package backend
 
 import "errors"
 
