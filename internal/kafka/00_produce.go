@@ -46,9 +46,9 @@ const (
 	batchAttributesAt = 21
 	batchHeader       = 61
 
-	codecMask = 0x07
-	codecZstd = 4
-	control   = 0x20
+	codecMask    = 0x07
+	codecZstd    = 4
+	controlBatch = 0x20
 )
 
 // keptWhole: a batch that is a smaller share of its request than one in so many gets
@@ -251,7 +251,7 @@ func checkBatch(b []byte, version int16, limit int) error {
 		return backend.Errorf(kerr.MessageTooLarge, "record batch of %d bytes, max.message.bytes is %d", len(b), limit)
 	case attributes&codecMask == codecZstd && version < 7:
 		return errZstd
-	case attributes&control != 0:
+	case attributes&controlBatch != 0:
 		return errControl
 	}
 	return nil

@@ -35,7 +35,7 @@ const (
 	timeTieredUpload = -6
 )
 
-func (s *Server) listOffsets(ctx context.Context, x *exchange, req *kmsg.ListOffsetsRequest) {
+func (s *controlServer) listOffsets(ctx context.Context, x *exchange, req *kmsg.ListOffsetsRequest) {
 	var all []asked
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
@@ -56,7 +56,7 @@ func (s *Server) listOffsets(ctx context.Context, x *exchange, req *kmsg.ListOff
 }
 
 // offsetsAsked returns the response, and the searches in tiered partitions that complete it.
-func (s *Server) offsetsAsked(ctx context.Context, x *exchange, req *kmsg.ListOffsetsRequest) (resp *kmsg.ListOffsetsResponse, remote []func(context.Context)) {
+func (s *controlServer) offsetsAsked(ctx context.Context, x *exchange, req *kmsg.ListOffsetsRequest) (resp *kmsg.ListOffsetsResponse, remote []func(context.Context)) {
 	resp = kmsg.NewPtrListOffsetsResponse()
 	named := make(map[topicPartition]int)
 	for _, t := range req.Topics {
@@ -96,7 +96,7 @@ func (s *Server) offsetsAsked(ctx context.Context, x *exchange, req *kmsg.ListOf
 	return resp, remote
 }
 
-func (s *Server) answerOffset(ctx context.Context, x *exchange, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) {
+func (s *controlServer) answerOffset(ctx context.Context, x *exchange, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) {
 	err := s.listOffset(ctx, x.version, isolation, topic, p, rp)
 	rp.ErrorCode = codeOf(err)
 	s.unexpected(x, topic, err)
@@ -111,7 +111,7 @@ type topicPartition struct {
 }
 
 // listOffset fills in the answer for one partition.
-func (s *Server) listOffset(ctx context.Context, version int16, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) error {
+func (s *controlServer) listOffset(ctx context.Context, version int16, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) error {
 	part, err := s.partition(topic, p.Partition)
 	if err != nil {
 		return err

@@ -34,7 +34,7 @@ func SearchTimeout(req *kmsg.ListOffsetsRequest) time.Duration {
 func searches(timestamp int64) bool { return timestamp >= 0 || timestamp == timeMax }
 
 // mayWaitForStore also holds for a partition that is still local, since it can be evicted at any moment.
-func (s *Server) mayWaitForStore(topic string, p *kmsg.ListOffsetsRequestTopicPartition) bool {
+func (s *controlServer) mayWaitForStore(topic string, p *kmsg.ListOffsetsRequestTopicPartition) bool {
 	if !searches(p.Timestamp) {
 		return false
 	}

@@ -30,7 +30,7 @@ import (
 // (03_metadata_create.go). A partition without a live leader is
 // LEADER_NOT_AVAILABLE with leader -1: a dead node is never named.
 
-func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (s *controlServer) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	for i := range req.Topics {
 		if t := &req.Topics[i]; x.version >= 12 && t.TopicID != [16]byte{} {
@@ -91,7 +91,7 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 
 // admitTopics authorizes the topics that a request names, and has unknown ones created if
 // create is set. It returns what to answer for those that can't be described.
-func (s *Server) admitTopics(ctx context.Context, x *exchange, named []string, create bool) map[string]error {
+func (s *controlServer) admitTopics(ctx context.Context, x *exchange, named []string, create bool) map[string]error {
 	refused := make(map[string]error)
 	named = slices.DeleteFunc(named, func(name string) bool {
 		err := x.topic(name)
@@ -111,7 +111,7 @@ func (s *Server) admitTopics(ctx context.Context, x *exchange, named []string, c
 
 // awaitLive gives an election that is under way a moment to end, but for topics
 // of which nothing is told yet.
-func (s *Server) awaitLive(ctx context.Context, req *kmsg.MetadataRequest, all bool, created map[string]error) {
+func (s *controlServer) awaitLive(ctx context.Context, req *kmsg.MetadataRequest, all bool, created map[string]error) {
 	if all {
 		s.awaitNamed(ctx, nil)
 		return
@@ -132,7 +132,7 @@ func (s *Server) awaitLive(ctx context.Context, req *kmsg.MetadataRequest, all b
 // awaitNamed gives elections of some topics' partitions (nil is all) a moment to end.
 // A topic that another node has just created gets as long as one of this node: clients
 // fail at a new partition without a leader (kafka-go).
-func (s *Server) awaitNamed(ctx context.Context, topics []string) {
+func (s *controlServer) awaitNamed(ctx context.Context, topics []string) {
 	limit := s.opts.Limits.LeaderWait
 	if slices.ContainsFunc(topics, s.neverLed) {
 		limit = max(limit, s.opts.Limits.MetadataWait)
@@ -143,7 +143,7 @@ func (s *Server) awaitNamed(ctx context.Context, topics []string) {
 }
 
 // neverLed says whether a topic has a partition of which no leader was ever heard.
-func (s *Server) neverLed(topic string) bool {
+func (s *controlServer) neverLed(topic string) bool {
 	t, ok := s.backend.Topic(topic)
 	return ok && slices.ContainsFunc(t.Partitions, func(p backend.PartitionInfo) bool { return p.Unled })
 }
@@ -160,7 +160,7 @@ func names(req *kmsg.MetadataRequest) []string {
 }
 
 // metadataTopic answers for a topic that was asked for by name or id.
-func (s *Server) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic, live live, created map[string]error) kmsg.MetadataResponseTopic {
+func (s *controlServer) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic, live live, created map[string]error) kmsg.MetadataResponseTopic {
 	rt := kmsg.NewMetadataResponseTopic()
 	if t.Topic == nil {
 		info, ok := s.backend.TopicByID(t.TopicID)

@@ -83,7 +83,7 @@ func (c *creations) close() {
 // group's member that is told of no partitions may never ask again (kafka-go). But
 // whoever asks for a topic that was deleted is told at once that it is gone, and not
 // of the one that takes its place.
-func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) map[string]error {
+func (s *controlServer) autoCreate(ctx context.Context, x *exchange, names []string) map[string]error {
 	var unknown []string
 	tried := make(map[string]error)
 	for _, name := range names {
@@ -140,7 +140,7 @@ func (x *exchange) creationError(err error) error {
 }
 
 // createAsked creates topics of which clients have asked for the metadata.
-func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) []error {
+func (s *controlServer) createAsked(ctx context.Context, x *exchange, names []string) []error {
 	ctx, cancel := context.WithTimeout(budget.WithCreator(ctx, x.creator()), s.opts.Limits.ProduceTimeout)
 	defer cancel()
 	defaults := s.backend.Defaults()
@@ -164,7 +164,7 @@ func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) [
 
 // awaitLeaders waits until the created topics have live leaders, at most for
 // Limits.CreateWait.
-func (s *Server) awaitLeaders(ctx context.Context, x *exchange, created map[string]error) {
+func (s *controlServer) awaitLeaders(ctx context.Context, x *exchange, created map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.CreateWait)
 	defer cancel()
 	for {

@@ -20,14 +20,14 @@ import (
 // Partitions that do not exist are refused one by one; the coordinator stores the
 // others all or none. Answered when they are committed.
 
-func (s *Server) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCommitRequest) {
+func (s *controlServer) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCommitRequest) {
 	s.commitOffsets(x, req, func(resp *kmsg.OffsetCommitResponse) { x.reply(resp) }, func(known *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
 		s.backend.Coordinate(req.Group, x.groupClient(), known, done)
 	})
 }
 
 // commitOffsets has store take the partitions that exist and are allowed, and replies for all.
-func (s *Server) commitOffsets(x *exchange, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse),
+func (s *controlServer) commitOffsets(x *exchange, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse),
 	store func(*kmsg.OffsetCommitRequest, func(kmsg.Response, error)),
 ) {
 	if err := x.group(req.Group); err != nil {

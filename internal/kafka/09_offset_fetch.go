@@ -22,7 +22,7 @@ import (
 // A partition without a committed offset, of any group, has offset -1 and no
 // error. Answers are verified: they are not older than the request.
 
-func (s *Server) offsetFetch(_ context.Context, x *exchange, req *kmsg.OffsetFetchRequest) {
+func (s *controlServer) offsetFetch(_ context.Context, x *exchange, req *kmsg.OffsetFetchRequest) {
 	if x.version < 8 {
 		s.coordinateWith(x, req.Group, req, func(resp kmsg.Response, err error) {
 			if err != nil {
@@ -88,7 +88,7 @@ func askedOnce(groups []kmsg.OffsetFetchRequestGroup) (out []kmsg.OffsetFetchReq
 }
 
 // fetchGroup asks for the offsets of one group of many.
-func (s *Server) fetchGroup(x *exchange, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup)) {
+func (s *controlServer) fetchGroup(x *exchange, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup)) {
 	byID := x.version >= 10
 	var unknown []kmsg.OffsetFetchResponseGroupTopic // topic ids that mean nothing
 	if byID {
@@ -157,7 +157,7 @@ func denyGroupOffsets(t *kmsg.OffsetFetchResponseGroupTopic, code int16) {
 
 // withIDs sees to it that all topics have an id: of those that the client did not
 // name the coordinator knows the names only. Those that are gone are left out.
-func (s *Server) withIDs(topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
+func (s *controlServer) withIDs(topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	named := topics[:0:0]
 	for _, t := range topics {
 		if t.TopicID == [16]byte{} {

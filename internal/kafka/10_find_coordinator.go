@@ -28,7 +28,7 @@ const (
 
 var errNoSuchKind = backend.Errorf(kerr.InvalidRequest, "coordinators of this kind are not supported")
 
-func (s *Server) findCoordinator(ctx context.Context, x *exchange, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
+func (s *controlServer) findCoordinator(ctx context.Context, x *exchange, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.MetadataWait)
 	defer cancel()
 	resp := kmsg.NewPtrFindCoordinatorResponse()
@@ -49,7 +49,7 @@ func (s *Server) findCoordinator(ctx context.Context, x *exchange, req *kmsg.Fin
 }
 
 // coordinatorOf finds the coordinator of a key and its address.
-func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (backend.Broker, error) {
+func (s *controlServer) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (backend.Broker, error) {
 	none := backend.Broker{ID: -1, Port: -1}
 	node, err := int32(-1), errNoSuchKind
 	switch kind {

@@ -18,6 +18,6 @@ import (
 //
 // Answered when the rebalance has all its members, or its time is over.
 
-func (s *Server) joinGroup(_ context.Context, x *exchange, req *kmsg.JoinGroupRequest) {
+func (s *controlServer) joinGroup(_ context.Context, x *exchange, req *kmsg.JoinGroupRequest) {
 	s.coordinate(x, req.Group, req)
 }

@@ -11,6 +11,6 @@ import (
 //	3    static members
 //	4    flexible
 
-func (s *Server) heartbeat(_ context.Context, x *exchange, req *kmsg.HeartbeatRequest) {
+func (s *controlServer) heartbeat(_ context.Context, x *exchange, req *kmsg.HeartbeatRequest) {
 	s.coordinate(x, req.Group, req)
 }

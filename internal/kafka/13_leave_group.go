@@ -12,6 +12,6 @@ import (
 //	4    flexible
 //	5    the reason to leave
 
-func (s *Server) leaveGroup(_ context.Context, x *exchange, req *kmsg.LeaveGroupRequest) {
+func (s *controlServer) leaveGroup(_ context.Context, x *exchange, req *kmsg.LeaveGroupRequest) {
 	s.coordinate(x, req.Group, req)
 }

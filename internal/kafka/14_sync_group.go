@@ -14,6 +14,6 @@ import (
 //
 // Answered when the leader's assignment is committed.
 
-func (s *Server) syncGroup(_ context.Context, x *exchange, req *kmsg.SyncGroupRequest) {
+func (s *controlServer) syncGroup(_ context.Context, x *exchange, req *kmsg.SyncGroupRequest) {
 	s.coordinate(x, req.Group, req)
 }

@@ -16,7 +16,7 @@ import (
 //	6    error messages; a missing group or a KIP-848 group is GROUP_ID_NOT_FOUND, before
 //	     it is Dead
 
-func (s *Server) describeGroups(_ context.Context, x *exchange, req *kmsg.DescribeGroupsRequest) {
+func (s *controlServer) describeGroups(_ context.Context, x *exchange, req *kmsg.DescribeGroupsRequest) {
 	names := distinct(req.Groups, func(name string) string { return name })
 	all := newGather(len(names), func(groups []kmsg.DescribeGroupsResponseGroup) {
 		resp := kmsg.NewPtrDescribeGroupsResponse()

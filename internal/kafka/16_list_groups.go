@@ -20,7 +20,7 @@ import (
 // A node lists the groups that it coordinates: clients ask all nodes. While some
 // are being loaded the answer is COORDINATOR_LOAD_IN_PROGRESS with the others.
 
-func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGroupsRequest) {
+func (s *controlServer) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGroupsRequest) {
 	endListing, err := x.beginListing(ctx)
 	if err != nil { // the connection has ended
 		x.silence()

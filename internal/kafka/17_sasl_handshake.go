@@ -17,7 +17,7 @@ import (
 //	1  they follow in SaslAuthenticate
 //
 // A client that has logged in with SASL may do so again, as the same user (KIP-368).
-func (s *Server) saslHandshake(ctx context.Context, x *exchange, req *kmsg.SASLHandshakeRequest) {
+func (s *controlServer) saslHandshake(ctx context.Context, x *exchange, req *kmsg.SASLHandshakeRequest) {
 	l, resp := &x.conn.login, kmsg.NewPtrSASLHandshakeResponse()
 	defer x.reply(resp)
 	if s.opts.Authenticator == nil || x.conn.inside {

@@ -20,7 +20,7 @@ import (
 // An unknown version is answered in version 0 with UNSUPPORTED_VERSION and
 // the range of key 18 alone (KIP-511), so that any client can go down to it.
 
-func (s *Server) apiVersions(ctx context.Context, x *exchange, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+func (s *controlServer) apiVersions(ctx context.Context, x *exchange, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if !validGreeting(req) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
@@ -65,7 +65,7 @@ func validGreeting(req *kmsg.ApiVersionsRequest) bool {
 // misrouted reports and logs that a client has named another broker than this one. As in Kafka, the
 // client ends the connection. One within the process is never misrouted: the console leads those for
 // all brokers to its own node.
-func (s *Server) misrouted(ctx context.Context, c *conn, req *kmsg.ApiVersionsRequest) bool {
+func (s *controlServer) misrouted(ctx context.Context, c *conn, req *kmsg.ApiVersionsRequest) bool {
 	if req.ClusterID == nil || c.inside {
 		return false
 	}
@@ -83,7 +83,7 @@ func (s *Server) misrouted(ctx context.Context, c *conn, req *kmsg.ApiVersionsRe
 }
 
 // identity returns the ids under which Metadata lists this server. The cluster's is empty if it is unknown.
-func (s *Server) identity(ctx context.Context) (cluster string, node int32) {
+func (s *controlServer) identity(ctx context.Context) (cluster string, node int32) {
 	if f := s.opts.Forward; f != nil {
 		return f.Identity(ctx)
 	}

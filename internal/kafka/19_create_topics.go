@@ -33,7 +33,7 @@ import (
 // configuration. Kafka takes as many partitions.
 const maxCreate = 10_000
 
-func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+func (s *controlServer) createTopics(ctx context.Context, x *exchange, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 	defer cancel()
 	named := make(map[string]int, len(req.Topics))
@@ -103,7 +103,7 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 }
 
 // adminTimeout is how long an administrative request may take.
-func (s *Server) adminTimeout(ms int32) time.Duration {
+func (s *controlServer) adminTimeout(ms int32) time.Duration {
 	if ms <= 0 {
 		return s.opts.Limits.ProduceTimeout
 	}
@@ -121,7 +121,7 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 }
 
 // createSpec checks a topic to create and fills in defaults.
-func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (backend.CreateTopicSpec, error) {
+func (s *controlServer) createSpec(t *kmsg.CreateTopicsRequestTopic) (backend.CreateTopicSpec, error) {
 	spec := backend.CreateTopicSpec{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
 	if err := checkTopicName(t.Topic); err != nil {
 		return spec, err

@@ -20,7 +20,7 @@ import (
 //
 // Any node takes it. A tagged field can name a topic whose deletion is only checked.
 
-func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
+func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 	defer cancel()
 	topics := req.Topics
@@ -101,7 +101,7 @@ func deletionCode(err error, version int16) int16 {
 }
 
 // namedTopic finds a topic by its name, or by its id without one.
-func (s *Server) namedTopic(name *string, id [16]byte) (backend.TopicInfo, error) {
+func (s *controlServer) namedTopic(name *string, id [16]byte) (backend.TopicInfo, error) {
 	switch {
 	case name == nil && id == [16]byte{}:
 		return backend.TopicInfo{}, backend.Errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")

@@ -25,7 +25,7 @@ import (
 // time.
 const maxDeletes = 64
 
-func (s *Server) deleteRecords(ctx context.Context, x *exchange, req *kmsg.DeleteRecordsRequest) {
+func (s *controlServer) deleteRecords(ctx context.Context, x *exchange, req *kmsg.DeleteRecordsRequest) {
 	x.conn.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 		defer cancel()
@@ -52,7 +52,7 @@ func (s *Server) deleteRecords(ctx context.Context, x *exchange, req *kmsg.Delet
 	})
 }
 
-func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition, protection func() error) kmsg.DeleteRecordsResponseTopicPartition {
+func (s *controlServer) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition, protection func() error) kmsg.DeleteRecordsResponseTopicPartition {
 	rp := kmsg.NewDeleteRecordsResponseTopicPartition()
 	rp.Partition, rp.LowWatermark = p.Partition, -1
 	part, err := s.authorizedPartition(x, topic, p.Partition)

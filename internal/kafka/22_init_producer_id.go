@@ -25,7 +25,7 @@ import (
 
 var errHalfProducer = backend.Errorf(kerr.InvalidRequest, "give both a producer id and an epoch, or neither")
 
-func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
+func (s *controlServer) initProducerID(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	p, err := s.producerFor(ctx, x, req)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.Init
 	return resp
 }
 
-func (s *Server) producerFor(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) (p txn.Producer, err error) {
+func (s *controlServer) producerFor(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) (p txn.Producer, err error) {
 	if req.TransactionalID != nil {
 		err = x.transactional(*req.TransactionalID)
 	} else if !s.opts.Gate.GrantedSome(x.caller, x.api.rule.topic, auth.TopicType) {

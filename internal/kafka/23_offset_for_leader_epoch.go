@@ -16,7 +16,7 @@ import (
 // The highest epoch that is not above the one asked for, and where it ends;
 // -1 and -1 when there is none.
 
-func (s *Server) offsetForLeaderEpoch(ctx context.Context, x *exchange, req *kmsg.OffsetForLeaderEpochRequest) {
+func (s *controlServer) offsetForLeaderEpoch(ctx context.Context, x *exchange, req *kmsg.OffsetForLeaderEpochRequest) {
 	var all []asked
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
@@ -27,7 +27,7 @@ func (s *Server) offsetForLeaderEpoch(ctx context.Context, x *exchange, req *kms
 }
 
 // epochEnds asks many partitions at once: each may have to ask its followers.
-func (s *Server) epochEnds(x *exchange, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (s *controlServer) epochEnds(x *exchange, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	var ends []*epochEnd
 	var asking errgroup.Group
 	asking.SetLimit(100)
@@ -70,7 +70,7 @@ type epochEnd struct {
 	err    error
 }
 
-func (s *Server) epochEnd(x *exchange, topic string, index, current, epoch int32) (e int32, end int64, err error) {
+func (s *controlServer) epochEnd(x *exchange, topic string, index, current, epoch int32) (e int32, end int64, err error) {
 	part, err := s.authorizedPartition(x, topic, index)
 	if err != nil {
 		return -1, -1, err

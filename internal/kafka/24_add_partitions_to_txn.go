@@ -21,7 +21,7 @@ import (
 // All partitions are added, or none. Kafka's brokers use the list to verify many transactions at
 // once. Only what a producer would send is served: one transaction that adds partitions.
 
-func (s *Server) addPartitionsToTxn(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (s *controlServer) addPartitionsToTxn(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	if req.Version < 4 {
 		return s.addPartitions(ctx, x, req)
 	}
@@ -45,7 +45,7 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, x *exchange, req *kmsg.
 }
 
 // addPartitions serves a request with the fields of versions 0 to 3.
-func (s *Server) addPartitions(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (s *controlServer) addPartitions(ctx context.Context, x *exchange, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	err := x.transactional(req.TransactionalID)
 	refused := make(map[topicPartition]error)
 	var partitions []txn.Partition

@@ -14,7 +14,7 @@ import (
 //
 // It adds the group's partition of __consumer_offsets to the transaction.
 
-func (s *Server) addOffsetsToTxn(ctx context.Context, x *exchange, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
+func (s *controlServer) addOffsetsToTxn(ctx context.Context, x *exchange, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
 	err := x.transactional(req.TransactionalID)
 	if err == nil {
 		err = x.group(req.Group)

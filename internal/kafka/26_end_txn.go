@@ -21,7 +21,7 @@ import (
 // (KAFKA-17754). If that was begun on a newer connection, this one is closed: a client that still
 // waits on it asks again.
 
-func (s *Server) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
+func (s *controlServer) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
 	var next txn.Producer
 	err := x.transactional(req.TransactionalID)
 	if err == nil {

@@ -21,7 +21,7 @@ import (
 
 var errCommitMarker = backend.Errorf(kerr.InvalidRequest, "only a transaction's coordinator can commit it")
 
-func (s *Server) writeTxnMarkers(ctx context.Context, x *exchange, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
+func (s *controlServer) writeTxnMarkers(ctx context.Context, x *exchange, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	refused := x.hasTransactions()
 	if !s.opts.Gate.Granted(x.caller, auth.ClusterAction, auth.Cluster()) {
 		refused = cmp.Or(x.cluster(), refused)
@@ -45,7 +45,7 @@ func (s *Server) writeTxnMarkers(ctx context.Context, x *exchange, req *kmsg.Wri
 	return resp
 }
 
-func (s *Server) abortIn(ctx context.Context, m *kmsg.WriteTxnMarkersRequestMarker, topic string, index int32) error {
+func (s *controlServer) abortIn(ctx context.Context, m *kmsg.WriteTxnMarkersRequestMarker, topic string, index int32) error {
 	if m.Committed {
 		return errCommitMarker
 	}

@@ -16,7 +16,7 @@ import (
 //
 // It is an OffsetCommit whose offsets count once the transaction commits.
 
-func (s *Server) txnOffsetCommit(ctx context.Context, x *exchange, req *kmsg.TxnOffsetCommitRequest) {
+func (s *controlServer) txnOffsetCommit(ctx context.Context, x *exchange, req *kmsg.TxnOffsetCommitRequest) {
 	commit := asOffsetCommit(req)
 	reply := func(resp *kmsg.OffsetCommitResponse) { x.reply(x.asTxnResponse(resp)) }
 	if err := x.transactional(req.TransactionalID); err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // DescribeAcls (key 29), versions 0-3: see acls.go.
-func (s *Server) describeACLs(_ context.Context, x *exchange, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
+func (s *controlServer) describeACLs(_ context.Context, x *exchange, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	filter := aclFilter(&kmsg.DeleteACLsRequestFilter{
 		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,

@@ -10,7 +10,7 @@ import (
 )
 
 // CreateAcls (key 30), versions 0-3: see acls.go. An ACL that exists is no error.
-func (s *Server) createACLs(ctx context.Context, x *exchange, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+func (s *controlServer) createACLs(ctx context.Context, x *exchange, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	refused := s.mayChangeACLs(x, len(req.Creations))

@@ -12,7 +12,7 @@ import (
 
 // DeleteAcls (key 31), versions 0-3: see acls.go. Each filter is answered with the deleted ACLs
 // that it matches, so one ACL may be listed under several.
-func (s *Server) deleteACLs(ctx context.Context, x *exchange, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
+func (s *controlServer) deleteACLs(ctx context.Context, x *exchange, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	failed := s.mayChangeACLs(x, len(req.Filters))

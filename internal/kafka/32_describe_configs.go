@@ -25,7 +25,7 @@ import (
 // describes itself, and with an empty name what was set for all brokers. A group
 // has configurations whether it exists or not.
 
-func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	seen := make(once[backend.ConfigResource])
 	for i := range req.Resources {

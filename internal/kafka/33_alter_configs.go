@@ -18,7 +18,7 @@ import (
 // IncrementalAlterConfigs use that. Any node takes it for topics and for all
 // brokers; a broker takes its own.
 
-func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
+func (s *controlServer) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	resp := kmsg.NewPtrAlterConfigsResponse()

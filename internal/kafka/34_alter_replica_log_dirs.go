@@ -19,7 +19,7 @@ import (
 // done, and one to elsewhere is LOG_DIR_NOT_FOUND. A replica that another node
 // has is REPLICA_NOT_AVAILABLE, unless it is being reassigned to this node.
 
-func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+func (s *controlServer) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	in := make(map[string]map[backend.TopicPartition]bool) // the replicas of each directory
 	for _, d := range s.backend.LogDirs() {
 		in[d.Path] = make(map[backend.TopicPartition]bool, len(d.Replicas))
@@ -61,7 +61,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.A
 }
 
 // inLogDir says why a replica can't be moved to a directory; nil: it is there.
-func (s *Server) inLogDir(in map[string]map[backend.TopicPartition]bool, dir string, p backend.TopicPartition) error {
+func (s *controlServer) inLogDir(in map[string]map[backend.TopicPartition]bool, dir string, p backend.TopicPartition) error {
 	replicas, known := in[dir]
 	if !known {
 		return kerr.LogDirNotFound

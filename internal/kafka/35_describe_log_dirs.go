@@ -19,7 +19,7 @@ import (
 // batches in segments; what waits in the write-ahead log for its segment is not
 // counted. Null topics are all.
 
-func (s *Server) describeLogDirs(_ context.Context, x *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (s *controlServer) describeLogDirs(_ context.Context, x *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
 		return resp

@@ -17,7 +17,7 @@ import (
 //
 // Clients give up after SASL_AUTHENTICATION_FAILED. So a node that can't judge credentials now
 // closes the connection instead.
-func (s *Server) saslAuthenticate(ctx context.Context, x *exchange, req *kmsg.SASLAuthenticateRequest) {
+func (s *controlServer) saslAuthenticate(ctx context.Context, x *exchange, req *kmsg.SASLAuthenticateRequest) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	defer x.reply(resp)
 	if l := &x.conn.login; l.exchange == nil {

@@ -18,7 +18,7 @@ import (
 // new partitions, in order. Any node takes it. The answer waits for leaders as
 // that of CreateTopics does.
 
-func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
+func (s *controlServer) createPartitions(ctx context.Context, x *exchange, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 	defer cancel()
 	resp := kmsg.NewPtrCreatePartitionsResponse()
@@ -67,7 +67,7 @@ func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.Cr
 	return resp
 }
 
-func (s *Server) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopic) (backend.CreatePartitionsSpec, error) {
+func (s *controlServer) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopic) (backend.CreatePartitionsSpec, error) {
 	spec := backend.CreatePartitionsSpec{Topic: t.Topic, Count: t.Count}
 	info, ok := s.backend.Topic(t.Topic)
 	have := len(info.Partitions)

@@ -14,7 +14,7 @@ import (
 //
 // Only a group without members is deleted, with all its offsets.
 
-func (s *Server) deleteGroups(_ context.Context, x *exchange, req *kmsg.DeleteGroupsRequest) {
+func (s *controlServer) deleteGroups(_ context.Context, x *exchange, req *kmsg.DeleteGroupsRequest) {
 	all := newGather(len(req.Groups), func(groups []kmsg.DeleteGroupsResponseGroup) {
 		resp := kmsg.NewPtrDeleteGroupsResponse()
 		resp.Groups = groups

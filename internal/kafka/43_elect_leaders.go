@@ -24,7 +24,7 @@ import (
 
 const electUnclean = 1
 
-func (s *Server) electLeaders(ctx context.Context, x *exchange, req *kmsg.ElectLeadersRequest) {
+func (s *controlServer) electLeaders(ctx context.Context, x *exchange, req *kmsg.ElectLeadersRequest) {
 	x.conn.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 		defer cancel()
@@ -32,7 +32,7 @@ func (s *Server) electLeaders(ctx context.Context, x *exchange, req *kmsg.ElectL
 	})
 }
 
-func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (s *controlServer) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	if x.version >= 1 && req.ElectionType != 0 && req.ElectionType != electUnclean {
 		resp.ErrorCode = kerr.InvalidRequest.Code
@@ -79,7 +79,7 @@ func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersR
 }
 
 // electEach elects leaders, and answers each partition.
-func (s *Server) electEach(ctx context.Context, x *exchange, partitions []backend.TopicPartition, unclean bool) []error {
+func (s *controlServer) electEach(ctx context.Context, x *exchange, partitions []backend.TopicPartition, unclean bool) []error {
 	errs := make([]error, len(partitions))
 	var wanted []backend.TopicPartition
 	var at []int

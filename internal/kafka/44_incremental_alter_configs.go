@@ -22,7 +22,7 @@ import (
 // stays. Any node takes it for topics and for all brokers; a broker takes its
 // own. With the tag of losses.Ask, a change that deletes records has to be accepted.
 
-func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+func (s *controlServer) incrementalAlterConfigs(ctx context.Context, x *exchange, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()

@@ -20,7 +20,7 @@ import (
 // or gets an error. Any node takes it, and it does not wait in the
 // reader.
 
-func (s *Server) alterReassignments(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) {
+func (s *controlServer) alterReassignments(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) {
 	x.conn.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
 		defer cancel()
@@ -28,7 +28,7 @@ func (s *Server) alterReassignments(ctx context.Context, x *exchange, req *kmsg.
 	})
 }
 
-func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
+func (s *controlServer) reassign(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = x.version < 1 || req.AllowReplicationFactorChange
 	if err := x.cluster(); err != nil {
@@ -70,7 +70,7 @@ func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterParti
 	return resp
 }
 
-func (s *Server) checkReassignment(tp backend.TopicPartition, replicas []int32, resize bool) error {
+func (s *controlServer) checkReassignment(tp backend.TopicPartition, replicas []int32, resize bool) error {
 	info, ok := s.backend.Topic(tp.Topic)
 	if !ok || tp.Index < 0 || int(tp.Index) >= len(info.Partitions) {
 		return kerr.UnknownTopicOrPartition

@@ -13,7 +13,7 @@ import (
 // their turn too; not what the balancer does by itself. Null topics are all. Any
 // node takes it.
 
-func (s *Server) listReassignments(_ context.Context, x *exchange, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
+func (s *controlServer) listReassignments(_ context.Context, x *exchange, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	if err := x.cluster(); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)

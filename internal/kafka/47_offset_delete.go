@@ -12,7 +12,7 @@ import (
 //
 // Offsets of topics that members are subscribed to stay: GROUP_SUBSCRIBED_TO_TOPIC.
 
-func (s *Server) offsetDelete(_ context.Context, x *exchange, req *kmsg.OffsetDeleteRequest) {
+func (s *controlServer) offsetDelete(_ context.Context, x *exchange, req *kmsg.OffsetDeleteRequest) {
 	known := *req
 	known.Topics = nil
 	codes := make(map[topicPartition]int16)

@@ -18,7 +18,7 @@ import (
 //	1  flexible
 //
 // An entity must have each part that the filter names, and if the filter is strict no other.
-func (s *Server) describeClientQuotas(_ context.Context, x *exchange, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+func (s *controlServer) describeClientQuotas(_ context.Context, x *exchange, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	policy, err := s.policy(x)
 	filter, wrong := quotaFilter(req.Components)

@@ -17,7 +17,7 @@ import (
 //	1  flexible
 //
 // Each entity is changed wholly or not at all. Any node takes it, also with security off.
-func (s *Server) alterClientQuotas(ctx context.Context, x *exchange, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
+func (s *controlServer) alterClientQuotas(ctx context.Context, x *exchange, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	_, refused := s.policy(x)
@@ -54,7 +54,7 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e auth.Entit
 	return e, invalid(e.Validate())
 }
 
-func (s *Server) alterQuota(ctx context.Context, e auth.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp, validateOnly bool) error {
+func (s *controlServer) alterQuota(ctx context.Context, e auth.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp, validateOnly bool) error {
 	set, named := make(auth.Limits), make(once[string])
 	for _, op := range ops {
 		if err := e.CheckQuota(op.Key); err != nil {

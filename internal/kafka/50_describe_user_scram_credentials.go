@@ -18,7 +18,7 @@ var scramMechanisms = [...]string{1: auth.ScramSHA256, 2: auth.ScramSHA512}
 // DescribeUserScramCredentials (key 50), version 0 (KIP-554)
 //
 // It tells mechanisms and iterations, never a salt or a key. No users means all.
-func (s *Server) describeUserCredentials(_ context.Context, x *exchange, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
+func (s *controlServer) describeUserCredentials(_ context.Context, x *exchange, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	var names []string
 	named := make(map[string]int)

@@ -15,7 +15,7 @@ import (
 //
 // As in Kafka, a request may change one credential of each user. Any node takes it, also with
 // security off, so that users can be created before it is turned on.
-func (s *Server) alterUserCredentials(ctx context.Context, x *exchange, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
+func (s *controlServer) alterUserCredentials(ctx context.Context, x *exchange, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	refused := x.security()

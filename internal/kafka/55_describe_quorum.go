@@ -21,7 +21,7 @@ import (
 
 const metadataTopic = "__cluster_metadata"
 
-func (s *Server) describeQuorum(_ context.Context, x *exchange, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
+func (s *controlServer) describeQuorum(_ context.Context, x *exchange, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if err := x.cluster(); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)

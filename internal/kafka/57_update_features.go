@@ -17,7 +17,7 @@ import (
 //
 // Features follow the cluster's feature level, so only a request that changes nothing succeeds.
 
-func (s *Server) updateFeatures(_ context.Context, x *exchange, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+func (s *controlServer) updateFeatures(_ context.Context, x *exchange, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	err, features := x.cluster(), s.features()
 	for _, u := range req.FeatureUpdates {

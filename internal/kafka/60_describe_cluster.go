@@ -21,7 +21,7 @@ const (
 	endpointControllers = 2
 )
 
-func (s *Server) describeCluster(_ context.Context, x *exchange, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (s *controlServer) describeCluster(_ context.Context, x *exchange, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID = -1
 	if x.version >= 1 && req.EndpointType != endpointBrokers {

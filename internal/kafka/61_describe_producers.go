@@ -18,7 +18,7 @@ import (
 // what it has applied. Raftsman's own clients get only the leader's answer: from a follower that lags, a
 // backup could miss a restore in progress, and a mirror an open transaction.
 
-func (s *Server) describeProducers(ctx context.Context, x *exchange, req *kmsg.DescribeProducersRequest) {
+func (s *controlServer) describeProducers(ctx context.Context, x *exchange, req *kmsg.DescribeProducersRequest) {
 	var all []asked
 	for i := range req.Topics {
 		for _, index := range req.Topics[i].Partitions {
@@ -28,7 +28,7 @@ func (s *Server) describeProducers(ctx context.Context, x *exchange, req *kmsg.D
 	s.onceSettled(ctx, x, all, func() { x.reply(s.producersAsked(x, req)) })
 }
 
-func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (s *controlServer) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	seen := make(once[topicPartition])
 	for i := range req.Topics {

@@ -13,7 +13,7 @@ import (
 //
 // Topics that the caller may not describe are left out.
 
-func (s *Server) describeTransactions(ctx context.Context, x *exchange, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+func (s *controlServer) describeTransactions(ctx context.Context, x *exchange, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	seen := make(once[string])
 	for _, id := range req.TransactionalIDs {

@@ -24,7 +24,7 @@ import (
 // maxIDPattern bounds the work of compiling a client's regular expression.
 const maxIDPattern = 4 << 10
 
-func (s *Server) listTransactions(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+func (s *controlServer) listTransactions(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	var err error
 	compaction, holdsCompaction := txn.CompactionHoldOf(req)
@@ -42,7 +42,7 @@ func (s *Server) listTransactions(ctx context.Context, x *exchange, req *kmsg.Li
 	return resp
 }
 
-func (s *Server) holdCommits(ctx context.Context, x *exchange, hold txn.Hold, resp *kmsg.ListTransactionsResponse) error {
+func (s *controlServer) holdCommits(ctx context.Context, x *exchange, hold txn.Hold, resp *kmsg.ListTransactionsResponse) error {
 	if err := x.cluster(); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *Server) holdCommits(ctx context.Context, x *exchange, hold txn.Hold, re
 	return err
 }
 
-func (s *Server) holdCompaction(ctx context.Context, x *exchange, hold txn.CompactionHold, resp *kmsg.ListTransactionsResponse) error {
+func (s *controlServer) holdCompaction(ctx context.Context, x *exchange, hold txn.CompactionHold, resp *kmsg.ListTransactionsResponse) error {
 	if err := x.cluster(); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (s *Server) holdCompaction(ctx context.Context, x *exchange, hold txn.Compa
 	return nil
 }
 
-func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) error {
+func (s *controlServer) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) error {
 	named, err := idFilter(req.TransactionalIDPattern)
 	if err != nil {
 		return err

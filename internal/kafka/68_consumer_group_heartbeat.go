@@ -18,7 +18,7 @@ import (
 // The sender must be allowed to describe every topic that it names. A regular expression matches
 // only topics that it may describe.
 
-func (s *Server) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) {
+func (s *controlServer) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	refuse := func(err error) {
 		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
@@ -39,7 +39,7 @@ func (s *Server) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kms
 	})
 }
 
-func (s *Server) admitHeartbeat(x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) error {
+func (s *controlServer) admitHeartbeat(x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	if err := x.group(req.Group); err != nil {
 		return err
 	}

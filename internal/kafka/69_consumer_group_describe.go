@@ -18,7 +18,7 @@ import (
 // A classic group is GROUP_ID_NOT_FOUND. A group is refused as a whole if it is assigned a topic
 // that the caller may not describe.
 
-func (s *Server) consumerGroupDescribe(_ context.Context, x *exchange, req *kmsg.ConsumerGroupDescribeRequest) {
+func (s *controlServer) consumerGroupDescribe(_ context.Context, x *exchange, req *kmsg.ConsumerGroupDescribeRequest) {
 	names := distinct(req.Groups, func(name string) string { return name })
 	all := newGather(len(names), func(groups []kmsg.ConsumerGroupDescribeResponseGroup) {
 		resp := kmsg.NewPtrConsumerGroupDescribeResponse()

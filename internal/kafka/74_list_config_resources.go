@@ -19,7 +19,7 @@ import (
 // What has configurations: topics, live brokers, and groups for which something is set.
 // Client metrics have none here, and there are no broker loggers.
 
-func (s *Server) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
+func (s *controlServer) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 || x.version == 0 {
 		return resp

@@ -22,7 +22,7 @@ import (
 // maxDescribedPartitions is Kafka's max.request.partition.size.limit.
 const maxDescribedPartitions = 2000
 
-func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
+func (s *controlServer) describeTopicPartitions(ctx context.Context, x *exchange, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	names, err := s.fromCursor(x, req)
 	if err != nil { // it has no place of its own: each topic gets it, as in Kafka
@@ -70,7 +70,7 @@ func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *
 }
 
 // fromCursor names the topics that are asked for, in order, from the cursor's on.
-func (s *Server) fromCursor(x *exchange, req *kmsg.DescribeTopicPartitionsRequest) ([]string, error) {
+func (s *controlServer) fromCursor(x *exchange, req *kmsg.DescribeTopicPartitionsRequest) ([]string, error) {
 	var names []string
 	for i := range req.Topics {
 		names = append(names, req.Topics[i].Topic)

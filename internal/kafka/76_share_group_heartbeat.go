@@ -18,7 +18,7 @@ import (
 var errShareGroups = backend.Errorf(kerr.UnsupportedVersion,
 	"raftsman has no share groups below feature level %d: use a consumer group, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.ShareGroups)
 
-func (s *Server) shareGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ShareGroupHeartbeatRequest) {
+func (s *controlServer) shareGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ShareGroupHeartbeatRequest) {
 	respond := func(resp kmsg.Response, err error) {
 		if err != nil {
 			resp = &kmsg.ShareGroupHeartbeatResponse{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)}
@@ -40,7 +40,7 @@ func (s *Server) shareGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.S
 }
 
 // admitShareGroup checks the feature level, and authorizes a request for a group.
-func (s *Server) admitShareGroup(x *exchange, name string) error {
+func (s *controlServer) admitShareGroup(x *exchange, name string) error {
 	if !s.atLevel(featurelevel.ShareGroups) {
 		return errShareGroups
 	}

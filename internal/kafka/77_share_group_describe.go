@@ -15,7 +15,7 @@ import (
 // A group of another type is GROUP_ID_NOT_FOUND. A group is refused as a whole if it is assigned a
 // topic that the caller may not describe.
 
-func (s *Server) shareGroupDescribe(_ context.Context, x *exchange, req *kmsg.ShareGroupDescribeRequest) {
+func (s *controlServer) shareGroupDescribe(_ context.Context, x *exchange, req *kmsg.ShareGroupDescribeRequest) {
 	names := distinct(req.GroupIDs, func(name string) string { return name })
 	all := newGather(len(names), func(groups []kmsg.ShareGroupDescribeResponseGroup) {
 		x.reply(&kmsg.ShareGroupDescribeResponse{Groups: groups})

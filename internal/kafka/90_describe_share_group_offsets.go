@@ -20,7 +20,7 @@ import (
 // message. The offsets come from the partitions' leaders, and are not older than the request.
 // A tagged field asks for more: see clientutil.AddShareReports.
 
-func (s *Server) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
+func (s *controlServer) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	whole, detailed := make(once[string]), make(once[string])
 	groups := slices.DeleteFunc(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 		return g.Topics == nil && !whole.first(g.GroupID)

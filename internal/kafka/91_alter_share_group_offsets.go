@@ -14,7 +14,7 @@ import (
 // The group is created if it is missing, and must have no members. Each partition forgets its deliveries.
 // After offset -1, share.auto.offset.reset applies again. A restore adds the finished offsets in a tagged field.
 
-func (s *Server) alterShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
+func (s *controlServer) alterShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 	if clientutil.IsRedrive(req) {
 		s.redrive(x, req)
 		return

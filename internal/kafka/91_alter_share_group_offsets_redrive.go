@@ -16,7 +16,7 @@ var errRedriveLevel = backend.Errorf(kerr.UnsupportedVersion,
 	"a redrive needs feature level %d: upgrade all nodes and run raftsman cluster level --raise", featurelevel.Queues)
 
 // redrive serves a clientutil.Redrive, with the permissions of a reset.
-func (s *Server) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
+func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
 	r, _, err := clientutil.RedriveOf(req)
 	switch {

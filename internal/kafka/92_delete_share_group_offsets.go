@@ -14,7 +14,7 @@ import (
 // The group must have no members. The request fails as a whole if a partition is unavailable, or has
 // records that wait for the dead-letter topic.
 
-func (s *Server) deleteShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DeleteShareGroupOffsetsRequest) {
+func (s *controlServer) deleteShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
 	for _, t := range req.Topics {
 		c.topic(t.Topic)(0, 0, "") // partition 0 stands for its topic

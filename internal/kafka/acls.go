@@ -24,7 +24,7 @@ var (
 )
 
 // policy authorizes a request on the cluster, and returns what it is about.
-func (s *Server) policy(x *exchange) (*auth.Policy, error) {
+func (s *controlServer) policy(x *exchange) (*auth.Policy, error) {
 	if err := x.cluster(); err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (s *Server) policy(x *exchange) (*auth.Policy, error) {
 }
 
 // mayChangeACLs is the error of a whole request with n changes, or nil.
-func (s *Server) mayChangeACLs(x *exchange, n int) error {
+func (s *controlServer) mayChangeACLs(x *exchange, n int) error {
 	switch err := x.security(); {
 	case s.opts.Gate == nil:
 		return errSecurityDisabled

@@ -88,7 +88,7 @@ func (x *exchange) auditCommit(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetC
 }
 
 // initAudited initialises a transactional id, and records it if that fences another producer.
-func (s *Server) initAudited(ctx context.Context, x *exchange, by backend.Transactor, timeout time.Duration) (txn.Producer, error) {
+func (s *controlServer) initAudited(ctx context.Context, x *exchange, by backend.Transactor, timeout time.Duration) (txn.Producer, error) {
 	if s.opts.Gate == nil {
 		return s.opts.Transactions.InitTransactions(ctx, by, timeout)
 	}

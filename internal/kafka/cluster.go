@@ -10,7 +10,7 @@ import (
 )
 
 // brokers are the live nodes as clients of a listener see them.
-func (s *Server) brokers(listener string) []backend.Broker {
+func (s *services) brokers(listener string) []backend.Broker {
 	if bs := s.backend.Brokers(listener); len(bs) > 0 {
 		return bs
 	}
@@ -30,7 +30,7 @@ func (s *Server) brokers(listener string) []backend.Broker {
 // live is the set of brokers that may be named to clients.
 type live map[int32]backend.Broker
 
-func (s *Server) live(listener string) live {
+func (s *services) live(listener string) live {
 	bs := s.brokers(listener)
 	l := make(live, len(bs))
 	for _, b := range bs {
@@ -47,7 +47,7 @@ func (l live) has(leader int32) bool {
 
 // controller names a live broker for administration: the winner if it is
 // live, else this node, else any, since all of them take it.
-func (s *Server) controller(brokers []backend.Broker) int32 {
+func (s *controlServer) controller(brokers []backend.Broker) int32 {
 	winner, self, choice := s.backend.ControllerID(), s.backend.NodeID(), int32(-1)
 	for _, b := range brokers {
 		switch {
@@ -98,7 +98,7 @@ func (h *hints) leader(topic string, index int32, code int16) leaderHint {
 }
 
 // partition looks up the local replica of a partition of a known topic.
-func (s *Server) partition(topic string, index int32) (backend.Partition, error) {
+func (s *services) partition(topic string, index int32) (backend.Partition, error) {
 	p, err := s.backend.Partition(topic, index)
 	if err == nil && p == nil {
 		err = kerr.UnknownTopicOrPartition
@@ -107,7 +107,7 @@ func (s *Server) partition(topic string, index int32) (backend.Partition, error)
 }
 
 // authorizedPartition is partition for a request that must be authorized for the topic first.
-func (s *Server) authorizedPartition(x *exchange, topic string, index int32) (backend.Partition, error) {
+func (s *services) authorizedPartition(x *exchange, topic string, index int32) (backend.Partition, error) {
 	if err := x.topic(topic); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
 
 // describer returns whether a request's caller may learn of a topic or group. Whoever may read a group's
 // settings knows its name.
-func (s *Server) describer(x *exchange) func(auth.Resource) bool {
+func (s *controlServer) describer(x *exchange) func(auth.Resource) bool {
 	return func(r auth.Resource) bool {
 		readsGroup := r.Type == auth.GroupType && s.opts.Gate.Permits(x.caller, auth.DescribeConfigs, r)
 		return readsGroup || s.opts.Gate.Permits(x.caller, auth.Describe, r)
@@ -40,7 +40,7 @@ func (s *Server) describer(x *exchange) func(auth.Resource) bool {
 // authorizeDeadLetters requires write permission on the dead-letter topic that a change sets, because
 // the nodes then write to it on the caller's behalf. The group may subscribe to any topic later, so read permission
 // is checked when records are copied. For that the caller becomes the author, unless it may change ACLs anyway.
-func (s *Server) authorizeDeadLetters(x *exchange, c *backend.ConfigChange) error {
+func (s *controlServer) authorizeDeadLetters(x *exchange, c *backend.ConfigChange) error {
 	if c.Resource.Type == backend.ConfigGroup && !s.opts.Gate.Granted(x.caller, auth.Alter, auth.Cluster()) {
 		c.Authors = map[string]string{config.DeadLetterTopic: x.caller.Author(), config.DeadLetterCopy: x.caller.Author()}
 	}
@@ -53,7 +53,7 @@ func (s *Server) authorizeDeadLetters(x *exchange, c *backend.ConfigChange) erro
 }
 
 // configResource checks a resource that a client named.
-func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (backend.ConfigResource, error) {
+func (s *controlServer) configResource(kind kmsg.ConfigResourceType, name string) (backend.ConfigResource, error) {
 	r := backend.ConfigResource{Type: int8(kind), Name: name}
 	switch r.Type {
 	case backend.ConfigTopic:

@@ -61,13 +61,13 @@ func nameOf(code int16) string {
 
 // partitionFailed counts a partition's error, and logs what is not a Kafka
 // error.
-func (s *Server) partitionFailed(x *exchange, topic string, err error) {
+func (s *services) partitionFailed(x *exchange, topic string, err error) {
 	s.metrics.errors.WithLabelValues(x.api.name, nameOf(codeOf(err))).Inc()
 	s.unexpected(x, topic, err)
 }
 
 // unexpected logs an error that the client gets as UNKNOWN_SERVER_ERROR.
-func (s *Server) unexpected(x *exchange, topic string, err error) {
+func (s *services) unexpected(x *exchange, topic string, err error) {
 	if codeOf(err) == kerr.UnknownServerError.Code && s.noise.allow(x.api.name+" "+topic) {
 		s.log.Error("kafka request failed", "api", x.api.name, "topic", topic, "err", err)
 	}

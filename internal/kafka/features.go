@@ -31,7 +31,7 @@ var knownFeatures = []struct {
 	{"transaction.version", 0, 2, featurelevel.Transactions},
 }
 
-func (s *Server) features() (f Features) {
+func (s *controlServer) features() (f Features) {
 	if s.opts.Forward != nil {
 		return s.opts.Forward.Features()
 	}

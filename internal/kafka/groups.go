@@ -23,7 +23,7 @@ func (x *exchange) groupClient() backend.GroupClient {
 }
 
 // coordinate replies to a request about one consumer group with its coordinator's response.
-func (s *Server) coordinate(x *exchange, name string, req kmsg.Request) {
+func (s *controlServer) coordinate(x *exchange, name string, req kmsg.Request) {
 	kept := withoutPayload(req)
 	s.coordinateWith(x, name, req, func(resp kmsg.Response, err error) {
 		if err != nil {
@@ -50,7 +50,7 @@ func groupRefusal(req kmsg.Request, err error) kmsg.Response {
 }
 
 // coordinateWith authorizes a request for a group, hands it to the coordinator, and counts its errors.
-func (s *Server) coordinateWith(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
+func (s *controlServer) coordinateWith(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
 	if err := x.group(group); err != nil {
 		done(nil, err)
 		return
@@ -59,7 +59,7 @@ func (s *Server) coordinateWith(x *exchange, group string, req kmsg.Request, don
 }
 
 // toCoordinator is coordinateWith for a request that is already authorized.
-func (s *Server) toCoordinator(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
+func (s *controlServer) toCoordinator(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
 	s.backend.Coordinate(group, x.groupClient(), req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			s.partitionFailed(x, group, err)
@@ -103,7 +103,7 @@ func partitionExists(t *backend.TopicInfo, index int32) bool {
 
 // groupTopic finds and authorizes a topic that a request of a group names, by id where that is
 // how the version names it.
-func (s *Server) groupTopic(x *exchange, byID bool, name string, id [16]byte) (backend.TopicInfo, error) {
+func (s *controlServer) groupTopic(x *exchange, byID bool, name string, id [16]byte) (backend.TopicInfo, error) {
 	if byID {
 		if info, ok := s.backend.TopicByID(id); ok {
 			return info, x.topic(info.Name)

@@ -40,16 +40,16 @@ func ContactOf(resp *kmsg.MetadataResponse) (c health.Contact) {
 	return c
 }
 
-func (s *Server) contact() health.Contact {
+func (s *services) contact() health.Contact {
 	if s.opts.Contact == nil {
 		return health.ContactFull
 	}
 	return s.opts.Contact()
 }
 
-func (s *Server) aside(node int32) bool { return s.opts.Aside != nil && s.opts.Aside(node) }
+func (s *services) aside(node int32) bool { return s.opts.Aside != nil && s.opts.Aside(node) }
 
-func (s *Server) tellContact(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+func (s *controlServer) tellContact(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	req.UnknownTags.Each(func(key uint32, _ []byte) {
 		if key == tagContact {
 			resp.UnknownTags.Set(tagContact, []byte{byte(s.contact())})

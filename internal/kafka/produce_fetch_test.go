@@ -54,7 +54,7 @@ func TestProduceRefusals(t *testing.T) {
 		{"zstd too early", 6, nil, edit(22, codecZstd, true), kerr.UnsupportedCompressionType},
 		{"zstd", 7, nil, edit(22, codecZstd, true), nil},
 		{"base offset", 9, nil, edit(7, 1, false), kerr.InvalidRecord},
-		{"control", 9, nil, edit(22, control, true), kerr.InvalidRecord},
+		{"controlBatch", 9, nil, edit(22, controlBatch, true), kerr.InvalidRecord},
 		{"transactional batch", 9, nil, edit(22, 0x10, true), kerr.InvalidTxnState},
 		{"unknown topic", 9, func(q *kmsg.ProduceRequest) { q.Topics[0].Topic = "none" }, good, kerr.UnknownTopicOrPartition},
 		{"unknown partition", 9, func(q *kmsg.ProduceRequest) { q.Topics[0].Partitions[0].Partition = 2 }, good, kerr.UnknownTopicOrPartition},

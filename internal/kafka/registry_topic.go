@@ -12,7 +12,7 @@ import (
 var errRegistryTopic = backend.Errorf(kerr.InvalidTopicException, "%s belongs to the schema registry: use raftsman schema, or the registry's API", config.SchemasTopic)
 
 // refuseRegistry keeps clients from writing to the schema registry's topic, trimming it and growing it.
-func (s *Server) refuseRegistry(topic string) error {
+func (s *controlServer) refuseRegistry(topic string) error {
 	if topic != config.SchemasTopic {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (s *Server) refuseRegistry(topic string) error {
 }
 
 // reservedForRegistry reports whether a new topic of this name would be in the schema registry's way.
-func (s *Server) reservedForRegistry(topic string) bool {
+func (s *controlServer) reservedForRegistry(topic string) bool {
 	return topic == config.SchemasTopic && s.opts.Level != nil && s.opts.Level() >= featurelevel.Registry
 }
 

@@ -30,7 +30,7 @@ type electing struct {
 
 // onceSettled answers a request when no election of the partitions that are asked
 // for is under way: now, in the reader, or from a goroutine of its own.
-func (s *Server) onceSettled(ctx context.Context, x *exchange, all []asked, answer func()) {
+func (s *controlServer) onceSettled(ctx context.Context, x *exchange, all []asked, answer func()) {
 	var waits []electing
 	for _, a := range all {
 		if p, err := s.partition(a.topic, a.index); err == nil && p.Unsettled(a.epoch) && x.seesTopic(a.topic) {
@@ -48,7 +48,7 @@ func (s *Server) onceSettled(ctx context.Context, x *exchange, all []asked, answ
 }
 
 // settle returns when the elections of the partitions are over, or take long.
-func (s *Server) settle(ctx context.Context, stop <-chan struct{}, parts []electing) {
+func (s *controlServer) settle(ctx context.Context, stop <-chan struct{}, parts []electing) {
 	limit := time.NewTimer(s.opts.Limits.ElectionWait)
 	defer limit.Stop()
 	bell := make(ringer, 1)

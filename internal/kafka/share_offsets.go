@@ -13,7 +13,7 @@ import (
 // shareOffsetsCall collects the partitions that a request of key 90, 91 or 92 names for one group, and
 // then their results.
 type shareOffsetsCall struct {
-	s               *Server
+	s               *controlServer
 	x               *exchange
 	req             group.ShareOffsets
 	refused         error // as a whole
@@ -23,7 +23,7 @@ type shareOffsetsCall struct {
 	room            int // for sets of finished offsets
 }
 
-func (s *Server) newShareOffsetsCall(x *exchange, req kmsg.Request, name string) *shareOffsetsCall {
+func (s *controlServer) newShareOffsetsCall(x *exchange, req kmsg.Request, name string) *shareOffsetsCall {
 	return &shareOffsetsCall{s, x, group.ShareOffsets{Request: req, Group: name}, s.admitShareGroup(x, name), false, false,
 		map[string][16]byte{}, map[topicPartition]group.ShareResult{}, share.MaxFinished}
 }

@@ -149,7 +149,7 @@ func TestLostLeadersAreAwaitedShortly(t *testing.T) {
 		s.opts.Limits.LeaderWait, s.opts.Limits.MetadataWait = time.Second, time.Minute
 		for topic, want := range map[string]time.Duration{"new": time.Minute, "lost": time.Second} {
 			start := time.Now()
-			s.awaitNamed(t.Context(), []string{topic})
+			s.control.awaitNamed(t.Context(), []string{topic})
 			if got := time.Since(start); got != want {
 				t.Errorf("topic %s: waited %v, want %v", topic, got, want)
 			}

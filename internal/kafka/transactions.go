@@ -14,7 +14,7 @@ import (
 )
 
 // atLevel reports whether the cluster has a feature level.
-func (s *Server) atLevel(level int) bool { return s.opts.Level != nil && s.opts.Level() >= level }
+func (s *services) atLevel(level int) bool { return s.opts.Level != nil && s.opts.Level() >= level }
 
 // transactional admits a request about a transactional id.
 func (x *exchange) transactional(id string) error {
@@ -97,7 +97,7 @@ func blocking[Q kmsg.Request, T any, P interface {
 }
 
 // txnPartition finds a partition by its topic's name.
-func (s *Server) txnPartition(topic string, index int32) (txn.Partition, error) {
+func (s *controlServer) txnPartition(topic string, index int32) (txn.Partition, error) {
 	info, ok := s.backend.Topic(topic)
 	if !ok || !partitionExists(&info, index) {
 		return txn.Partition{}, kerr.UnknownTopicOrPartition
