@@ -66,11 +66,13 @@ func TestNeighboursConsoleAndRegistry(t *testing.T) {
 		},
 		neighbourScenario{
 			name: "schema-checks", direct: "registry-parsing", gateway: "registry-parsing", flood: repeat(check, wideSchema("Wide")),
-			also: []tenantOperation{webOperation("check", check, `{"schema":"\"bytes\""}`, "is_compatible")},
+			also:     []tenantOperation{webOperation("check", check, `{"schema":"\"bytes\""}`, "is_compatible")},
+			twoCores: true,
 		},
 		neighbourScenario{
 			name: "schema-listings", direct: "registry-listings", gateway: "registry-listings", prepare: registerWideSchemas, flood: repeat("/registry/schemas", ""),
-			also: []tenantOperation{webOperation("list schemas", "/registry/schemas", "", tenantSubject)},
+			also:     []tenantOperation{webOperation("list schemas", "/registry/schemas", "", tenantSubject)},
+			twoCores: true,
 		},
 		neighbourScenario{
 			name: "schema-changes", direct: "registry-changes", gateway: "registry-changes", flood: registerEndlessly,

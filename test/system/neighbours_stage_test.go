@@ -34,7 +34,7 @@ type neighbourStage struct {
 }
 
 func newNeighbourStage(t *testing.T, sc *neighbourScenario) *neighbourStage {
-	program := limitedProgram(t, sc.openFiles)
+	program := scenarioProgram(t, sc)
 	flags := slices.Concat([]string{"--group-initial-rebalance-delay", "0", "--offsets-topic-partitions", "1"}, sc.nodeFlags)
 	spec := clusterSpec{nodes: cmp.Or(sc.nodes, 1), ttl: steadyLease, program: program, flags: func(int) []string { return flags }}
 	c := spec.start(t)
@@ -61,14 +61,17 @@ func newNeighbourStage(t *testing.T, sc *neighbourScenario) *neighbourStage {
 	return s
 }
 
-// limitedProgram returns the binary, or a script that runs it with a limit on open files.
-func limitedProgram(t *testing.T, openFiles int) string {
-	binary := harness.Binary(t, "raftsman")
-	if openFiles == 0 {
-		return binary
+// scenarioProgram returns a script that runs the binary with the scenario's limits.
+func scenarioProgram(t *testing.T, sc *neighbourScenario) string {
+	text := "#!/bin/sh -e\n"
+	if sc.openFiles > 0 {
+		text += fmt.Sprintf("ulimit -n %d\n", sc.openFiles)
 	}
+	if sc.twoCores {
+		text += "export GOMAXPROCS=2\n"
+	}
+	text += fmt.Sprintf("exec %q \"$@\"\n", harness.Binary(t, "raftsman"))
 	script := filepath.Join(diskDir(t), "raftsman")
-	text := fmt.Sprintf("#!/bin/sh\nulimit -n %d && exec %q \"$@\"\n", openFiles, binary)
 	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}

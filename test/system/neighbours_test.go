@@ -54,6 +54,8 @@ type neighbourScenario struct {
 	nodeFlags, gatewayFlags []string
 	openFiles               int  // the limit of each node and of the gateway; default: that of the test
 	fresh                   bool // each variant needs a new cluster
+	// twoCores is for a resource that is held only during a short computation. On one core, two never overlap.
+	twoCores bool
 
 	// prepare runs once on each cluster. It may be nil.
 	prepare func(s *neighbourStage)
