@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 )
 
 const (
@@ -166,7 +167,7 @@ func (c *creator) mirrors(ctx context.Context, m *Manifest) (names []string, _ e
 		}
 	}
 	err := losses.Read(ctx, c.src.client, nil, kmsg.ConfigResourceTypeTopic, mirrored, func(d *losses.Description) error {
-		if hold := clientutil.MirrorHoldOf(d); hold.Mirror != "" {
+		if hold, _ := tagged.Mirror.Get(d); hold.Mirror != "" {
 			names = append(names, hold.Mirror)
 		}
 		return describeError(d)

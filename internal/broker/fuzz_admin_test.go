@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
@@ -71,7 +71,7 @@ func (a *alone) CreatePartitions(_ context.Context, specs []backend.CreatePartit
 	return errs
 }
 
-func (a *alone) MirrorHold(string) (h clientutil.MirrorHold) { return h }
+func (a *alone) MirrorHold(string) (h tagged.MirrorHold) { return h }
 
 func (a *alone) DescribeConfigs(backend.ConfigResource) (entries []config.Entry, err error) {
 	for _, name := range config.TopicNames() {

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
@@ -23,8 +23,8 @@ func (elsewhere) Coordinate(_ string, _ backend.GroupClient, _ kmsg.Request, don
 	done(nil, kerr.NotCoordinator)
 }
 
-func (elsewhere) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
-	done(nil, clientutil.Coverage{}, nil)
+func (elsewhere) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error)) {
+	done(nil, tagged.Coverage{}, nil)
 }
 
 func (elsewhere) ConfiguredGroups() []string { return nil }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
@@ -67,7 +67,7 @@ func (b *Broker) Coordinate(name string, c backend.GroupClient, req kmsg.Request
 		if commit != nil && b.Store.Connected() { // else the view may be old
 			b.Groups.Identify(v, commit)
 		}
-		co.Do(group.Client(c), req, done)
+		submit(co, c, req, done)
 		return
 	}
 	if p, here := b.Replicas.Get(peers.PartitionID{TopicID: t.ID, Index: index}); here && p.Takes() {
@@ -77,15 +77,25 @@ func (b *Broker) Coordinate(name string, c backend.GroupClient, req kmsg.Request
 	done(nil, kerr.NotCoordinator)
 }
 
+// submit gives a client's request to a coordinator.
+func submit(co *coordinator.Coordinator, c backend.GroupClient, req kmsg.Request, done coordinator.Done) {
+	client := group.Client{ID: c.ID, Host: c.Host, Creator: c.Creator}
+	if c.Confirm {
+		co.DoConfirmed(client, req, done)
+	} else {
+		co.Do(client, req, done)
+	}
+}
+
 // ListGroups implements backend.Groups. Partitions that this node does not lead any
 // more are another one's to list.
-func (b *Broker) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+func (b *Broker) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error)) {
 	t := b.Store.View().Topics.Get(coordinator.OffsetsTopic)
 	var (
 		mu      sync.Mutex
 		left    = t.Partitions + 1
 		listed  []kmsg.ListGroupsResponseGroup
-		covered = clientutil.Coverage{Partitions: t.Partitions}
+		covered = tagged.Coverage{Partitions: t.Partitions}
 		failed  error
 	)
 	if b.leadsWithout(t) {
@@ -111,7 +121,7 @@ func (b *Broker) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, 
 	}
 	for index := range t.Partitions {
 		if co := b.Groups.Of(index); co != nil {
-			co.Do(group.Client(c), req, func(resp kmsg.Response, err error) { settle(index, resp, err) })
+			submit(co, c, req, func(resp kmsg.Response, err error) { settle(index, resp, err) })
 		} else {
 			settle(index, nil, kerr.NotCoordinator)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
@@ -31,19 +31,19 @@ func checkUnreserved(v *cluster.View, spec backend.CreateTopicSpec) error {
 }
 
 // MirrorHold implements backend.Administration.
-func (b *Broker) MirrorHold(topic string) (h clientutil.MirrorHold) {
+func (b *Broker) MirrorHold(topic string) (h tagged.MirrorHold) {
 	v := b.Store.View()
 	t, exists := v.Topics.Lookup(topic)
 	if t.Mirror.Active() {
 		overrides := v.Mirrors[t.Mirror.Name].Config
-		return clientutil.MirrorHold{Mirror: t.Mirror.Name, Settings: slices.DeleteFunc(slices.Clone(config.TopicNames()), func(name string) bool {
+		return tagged.MirrorHold{Mirror: t.Mirror.Name, Settings: slices.DeleteFunc(slices.Clone(config.TopicNames()), func(name string) bool {
 			_, overridden := overrides[name]
 			return !overridden && !config.Mirrored(name)
 		})}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.Mirrors)) {
 		if m := v.Mirrors[name]; !exists && !m.Promoted && m.Matches(topic) {
-			return clientutil.MirrorHold{Mirror: name}
+			return tagged.MirrorHold{Mirror: name}
 		}
 	}
 	return h

@@ -1,17 +1,17 @@
 package broker
 
-import "github.com/raftsman/raftsman/internal/client/clientutil"
+import "github.com/raftsman/raftsman/internal/client/tagged"
 
 // DescribeTiers implements backend.PartitionAdmin.
-func (l localPartition) DescribeTiers() *clientutil.PartitionTiers {
+func (l localPartition) DescribeTiers() *tagged.PartitionTiers {
 	s := l.p.Tier().Status()
 	if !s.Tiered {
 		return nil
 	}
-	return &clientutil.PartitionTiers{LocalStart: s.LocalStart, RemoteEnd: s.RemoteEnd, TierSizes: clientutil.TierSizes{
+	return &tagged.PartitionTiers{LocalStart: s.LocalStart, RemoteEnd: s.RemoteEnd, TierSizes: tagged.TierSizes{
 		LocalBytes: s.LocalBytes, RemoteBytes: s.RemoteBytes, LagBytes: s.LagBytes, LagSeconds: int64(s.Lag.Seconds()),
 	}}
 }
 
 // DescribeTiers implements backend.PartitionAdmin.
-func (openingPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }
+func (openingPartition) DescribeTiers() *tagged.PartitionTiers { return nil }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
@@ -126,10 +126,10 @@ func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, co
 }
 
 // ListTransactions implements backend.Transactions.
-func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, clientutil.Coverage, error) {
+func (b *Broker) ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, tagged.Coverage, error) {
 	var mu sync.Mutex
 	var parts [][]txn.Summary
-	covered := clientutil.Coverage{Partitions: b.Store.View().Topics.Get(transactions.StateTopic).Partitions}
+	covered := tagged.Coverage{Partitions: b.Store.View().Topics.Get(transactions.StateTopic).Partitions}
 	err := b.eachCoordinator(func(index int32, c *transactions.Coordinator) error {
 		found, err := c.Summarize(ctx, match)
 		if mu.Lock(); err == nil {

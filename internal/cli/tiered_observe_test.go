@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -49,7 +49,7 @@ func TestCommandsShowTiers(t *testing.T) {
 	}
 	testwait.For(t, "the eviction", func() error {
 		var d struct {
-			Details [1]struct{ Tiers clientutil.PartitionTiers } `json:"partition_details"`
+			Details [1]struct{ Tiers tagged.PartitionTiers } `json:"partition_details"`
 		}
 		out, errs, _ := typed(ctx, "topic describe orders -o json"+gateway)
 		if json.Unmarshal([]byte(out), &d) != nil || d.Details[0].Tiers.LocalStart != 4 || d.Details[0].Tiers.LocalBytes > 16<<10 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -34,13 +35,13 @@ type Cluster struct {
 // state is what a plan needs to know of a cluster.
 type state struct {
 	Document
-	brokers   config.Brokers                   // the node's layers, as far as the described resources inherit from them
-	mirrored  map[string]clientutil.MirrorHold // also for the document's topics that do not exist
-	unsecured bool                             // it has neither ACLs nor logins
-	outdated  map[string]bool                  // the users whose password is not the document's
-	caller    *auth.Standing                   // nil if it is unknown
-	mayAlter  bool                             // the caller may change users and ACLs
-	leftOut   []string                         // for Export
+	brokers   config.Brokers               // the node's layers, as far as the described resources inherit from them
+	mirrored  map[string]tagged.MirrorHold // also for the document's topics that do not exist
+	unsecured bool                         // it has neither ACLs nor logins
+	outdated  map[string]bool              // the users whose password is not the document's
+	caller    *auth.Standing               // nil if it is unknown
+	mayAlter  bool                         // the caller may change users and ACLs
+	leftOut   []string                     // for Export
 
 	// What is in effect on a Kafka, for Export.
 	brokerRetention settings         // nil for raftsman
@@ -50,7 +51,7 @@ type state struct {
 }
 
 func newState() *state {
-	return &state{Document: everything(), brokers: losses.NewBrokers(), mirrored: map[string]clientutil.MirrorHold{}, outdated: map[string]bool{}, topicRetention: map[string]settings{}, unevenRetention: map[string]bool{}, absent: map[int32]string{}}
+	return &state{Document: everything(), brokers: losses.NewBrokers(), mirrored: map[string]tagged.MirrorHold{}, outdated: map[string]bool{}, topicRetention: map[string]settings{}, unevenRetention: map[string]bool{}, absent: map[int32]string{}}
 }
 
 // everything returns a document that has all sections, without entries.
@@ -141,13 +142,13 @@ func (c *Cluster) readTopics(ctx context.Context, s *state, want *Document) erro
 	}
 	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(want.topics)), func(name string) bool { _, exists := s.topics[name]; return exists })
 	if err := losses.Read(ctx, c.Node, losses.NewBrokers(), kmsg.ConfigResourceTypeTopic, missing, func(r *description) error {
-		s.mirrored[r.ResourceName] = clientutil.MirrorHoldOf(r)
+		s.mirrored[r.ResourceName], _ = tagged.Mirror.Get(r)
 		return nil
 	}); err != nil {
 		return err
 	}
 	return c.describe(ctx, s, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(s.topics)), func(r *description) {
-		s.mirrored[r.ResourceName] = clientutil.MirrorHoldOf(r)
+		s.mirrored[r.ResourceName], _ = tagged.Mirror.Get(r)
 		t := s.topics[r.ResourceName]
 		if factor, ok := clientutil.FactorOf(r); ok {
 			t.factor = factor.Replicas

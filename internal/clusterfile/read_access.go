@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/census"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -28,10 +29,11 @@ func (c *Cluster) readACLs(ctx context.Context, s *state) error {
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
-	clientutil.AskForStanding(req)
+	tagged.WantStanding.Mark(req)
 	resp, err := req.RequestWith(ctx, c.Node)
 	if err == nil {
-		s.caller, s.mayAlter = clientutil.StandingOf(resp), resp.ClusterAuthorizedOperations&(1<<auth.Alter) != 0
+		s.caller, _ = tagged.Standing.Get(resp)
+		s.mayAlter = resp.ClusterAuthorizedOperations&(1<<auth.Alter) != 0
 	}
 	return err
 }

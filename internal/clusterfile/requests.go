@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -27,7 +28,7 @@ type requests struct {
 
 func (r requests) alterConfigs(ctx context.Context, parts []alteration) (results []error, _ error) {
 	for i := range parts {
-		losses.Ask(&parts[i], r.acceptLoss)
+		tagged.WantVerdict.Set(&parts[i], r.acceptLoss)
 	}
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: parts, ValidateOnly: r.validateOnly}).RequestWith(ctx, r.node)
 	if err != nil {

@@ -73,10 +73,11 @@ var stateNames = [...]string{"loading", "serving", "over"}
 
 // call is a request that is not answered yet.
 type call struct {
-	client group.Client
-	req    kmsg.Request
-	done   Done
-	parked bool
+	client  group.Client
+	req     kmsg.Request
+	done    Done
+	parked  bool
+	confirm bool // the response waits until a majority has confirmed the term
 }
 
 // New makes a coordinator; nothing happens before Run.
@@ -97,10 +98,22 @@ func New(opts Options) *Coordinator {
 // Do takes a request that group.Machine.Handle understands. The request belongs
 // to the coordinator until done is called. Do does not block, but may call done.
 func (c *Coordinator) Do(client group.Client, req kmsg.Request, done Done) {
-	if err := c.enqueue(&call{client: client, req: req, done: done}); err == kerr.CoordinatorLoadInProgress {
-		done(Loading(req))
-	} else if err != nil {
-		done(nil, err)
+	c.submit(&call{client: client, req: req, done: done})
+}
+
+// DoConfirmed is Do for a request whose response shows stored state. It holds the response back until a majority has
+// confirmed the term, so that it cannot come from a leader that was deposed.
+func (c *Coordinator) DoConfirmed(client group.Client, req kmsg.Request, done Done) {
+	c.submit(&call{client: client, req: req, done: done, confirm: true})
+}
+
+func (c *Coordinator) submit(x *call) {
+	err := c.enqueue(x)
+	switch {
+	case err == kerr.CoordinatorLoadInProgress:
+		x.done(Loading(x.req))
+	case err != nil:
+		x.done(nil, err)
 	}
 }
 

@@ -185,7 +185,12 @@ type asked struct {
 
 func ask(c *Coordinator, req kmsg.Request) *asked {
 	a := &asked{done: make(chan struct{})}
-	c.Do(group.Client{ID: "test", Host: "/127.0.0.1"}, req, settle(a))
+	client := group.Client{ID: "test", Host: "/127.0.0.1"}
+	if _, isRead := req.(*kmsg.OffsetFetchRequest); isRead {
+		c.DoConfirmed(client, req, settle(a))
+	} else {
+		c.Do(client, req, settle(a))
+	}
 	return a
 }
 

@@ -3,20 +3,7 @@ package coordinator
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
-
-// isRead says whether a response tells what the log holds, and so must not come
-// from a leader that was deposed.
-func isRead(resp kmsg.Response) bool {
-	switch resp.(type) {
-	case *kmsg.OffsetFetchResponse, *kmsg.DescribeGroupsResponse, *kmsg.ConsumerGroupDescribeResponse, *kmsg.ListGroupsResponse,
-		*kmsg.DeleteGroupsResponse, *kmsg.OffsetDeleteResponse, *kmsg.ShareGroupDescribeResponse, *group.ShareOffsetsResponse:
-		return true
-	}
-	return false
-}
 
 // read is a response that waits for the term to be confirmed.
 type read struct {

@@ -195,7 +195,7 @@ func (t *term) take(fx group.Effects) {
 	}
 	for _, r := range fx.Replies {
 		x := r.Ref.(*call)
-		if isRead(r.Resp) {
+		if x.confirm {
 			t.reads.hold(x, r.Resp)
 		} else {
 			t.c.answer(x, r.Resp, nil)

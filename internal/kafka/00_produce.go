@@ -15,9 +15,10 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/record"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// Produce (key 0), versions 0-13
+// Produce (key 0)
 //
 //	0-2  advertised, since librdkafka looks for them, and refused with
 //	     UNSUPPORTED_VERSION: message formats before magic 2
@@ -35,8 +36,23 @@ import (
 // timeout with REQUEST_TIMED_OUT for the rest, which may be committed later.
 // acks 1 and -1 both wait for a majority, and -1 for min.insync.replicas too. With acks 0
 // there is no response, and an error ends the connection (hangup.go).
+var produceAPI = declaration{
+	handler:  dataPath((*Server).produce),
+	versions: versions(0, 13),
+	shape:    mustShape("s@3+ 2 4 [{ s@0-12 16@13+ [{ 4 y }] }]"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Write, transaction: auth.Write},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
 
-const produceKey = 0
+	responseShape: mustShape("[{ s@0-12 16@13+ [{ 4 2 8 8@2+ 8@5+ [{ 4 s }]@8+ s@8+ <0: 4 4> }] }] 4@1+ (0: [{ 4 s 4 s }])"),
+	frame:         largeFrame,
+	byteQuota:     auth.ProducerByteRate,
+	txn:           &txnVersions{fenced: never, abortable: 11, v2: 12},
+}
 
 // Offsets of fields in a record batch, magic 2.
 const (

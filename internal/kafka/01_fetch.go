@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Fetch (key 1), versions 2-18
+// Fetch (key 1)
 //
 //	2-3  advertised, since librdkafka looks for them, and refused with
 //	     UNSUPPORTED_VERSION: message formats before magic 2
@@ -38,6 +39,23 @@ import (
 //
 // Tiered storage: a partition whose records are being downloaded counts as one that has
 // none yet. KAFKA_STORAGE_ERROR waits up to storageBackoff, unless other partitions have enough.
+var fetchAPI = declaration{
+	handler:  dataPath((*Server).fetch),
+	versions: versions(2, 18),
+	shape: mustShape("4@0-14 4 4 4@3+ 1@4+ 4@7+ 4@7+ [{ s@0-12 16@13+ [{ 4 4@9+ 8 4@12+ 8@5+ 4 }] }] " +
+		"[{ s@0-12 16@13+ [4] }]@7+ s@11+ <1: 4 8>"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Read},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4@1+ 2@7+ 4@7+ [{ s@0-12 16@13+ [{ 4 2 8 8@4+ 8@5+ [{ 8 8 }]@4+ 4@11+ y <0: 4 8> <1: 4 4> <2: 8 4> }] }] (0: [{ 4 s 4 s }])"),
+	frame:         pooledFrame,
+	byteQuota:     auth.ConsumerByteRate,
+}
 
 // fetchOp is a Fetch request under way. One goroutine at a time has it.
 type fetchOp struct {

@@ -3,13 +3,13 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/client/clientutil"
 )
 
-// ListOffsets (key 2), versions 0-11
+// ListOffsets (key 2)
 //
 //	0    a list of offsets; we give one
 //	1    one offset and its timestamp
@@ -25,6 +25,20 @@ import (
 // Timestamps are exact: the first record, not batch, that is as late. A time
 // after the last record gives offset -1 and no error. Whoever asks gets what a
 // consumer does: some clients leave the replica id at 0.
+var listOffsetsAPI = declaration{
+	handler:  asynchronous((*controlServer).listOffsets),
+	versions: versions(0, 11),
+	shape:    mustShape("4 1@2+ [{ s [{ 4 4@4+ 8 4@0-0 }] }] 4@10+"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4@2+ [{ s [{ 4 2 [8]@0-0 8@1+ 8@1+ 4@4+ }] }]"),
+}
 
 const (
 	timeLatest       = -1
@@ -120,16 +134,16 @@ func (s *controlServer) listOffset(ctx context.Context, version int16, isolation
 	if err != nil {
 		return err
 	}
-	if clientutil.WantsTiers(p) {
+	if tagged.WantTiers.In(p) {
 		if why := part.ReadOnly(); why != nil {
-			clientutil.MarkMirrored(rp, why.Error())
+			tagged.ReadOnly.Set(rp, why.Error())
 		}
 		if tiers := part.DescribeTiers(); tiers != nil {
-			tiers.AddTo(rp)
+			tagged.Tiers.Set(rp, *tiers)
 		}
 	}
-	if clientutil.WantsOrigin(p) {
-		clientutil.SetOrigin(rp, part.Origin())
+	if tagged.WantOrigin.In(p) {
+		tagged.Origin.Set(rp, part.Origin())
 	}
 	var ok bool
 	switch ts := p.Timestamp; {

@@ -8,12 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// Metadata (key 3), versions 0-13
+// Metadata (key 3)
 //
 //	0    no topics means all topics; later null does, and none means none
 //	1    controller, rack, internal topics
@@ -29,6 +29,20 @@ import (
 // A topic that is created because of the request is waited for
 // (03_metadata_create.go). A partition without a live leader is
 // LEADER_NOT_AVAILABLE with leader -1: a dead node is never named.
+var metadataAPI = declaration{
+	handler:  synchronous((*controlServer).metadata),
+	versions: versions(0, 13),
+	shape:    mustShape("[{ 16@10+ s }] 1@4+ 1@8-10 1@8+"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{unserved: metadataLacksLeaders, redirect: addAbsentBrokers},
+
+	responseShape: mustShape("4@3+ [{ 4 s 4 s@1+ }] s@2+ 4@1+ [{ 2 s 16@10+ 1@1+ [{ 2 4 4 4@7+ [4] [4] [4]@5+ }] 4@8+ }] 4@8-10 2@13+"),
+}
 
 func (s *controlServer) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
@@ -47,13 +61,13 @@ func (s *controlServer) metadata(ctx context.Context, x *exchange, req *kmsg.Met
 	brokers := s.brokers(x.conn.listener)
 	live := s.live(x.conn.listener)
 	for _, b := range brokers {
-		rb := kmsg.NewMetadataResponseBroker()
-		rb.NodeID, rb.Host, rb.Port, rb.Rack = b.ID, b.Host, b.Port, rackOf(b)
-		resp.Brokers = append(resp.Brokers, rb)
+		resp.Brokers = append(resp.Brokers, metadataBroker(b))
 	}
 	resp.ClusterID = kmsg.StringPtr(s.backend.ClusterID())
 	resp.ControllerID = s.controller(brokers)
-	s.tellContact(req, resp)
+	if tagged.WantContact.In(req) {
+		tagged.Contact.Set(resp, uint8(s.contact()))
+	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = x.clusterOperations()
 	}
@@ -69,8 +83,8 @@ func (s *controlServer) metadata(ctx context.Context, x *exchange, req *kmsg.Met
 		for _, t := range s.backend.Topics() {
 			if x.seesTopic(t.Name) {
 				resp.Topics = append(resp.Topics, describeTopic(t, live))
-			} else if !t.Internal {
-				clientutil.TellHidden(&req.UnknownTags, &resp.UnknownTags)
+			} else if !t.Internal && tagged.WantHiddenTopics.In(req) {
+				tagged.HiddenTopics.Mark(resp)
 			}
 		}
 		return resp

@@ -151,7 +151,7 @@ func (s *controlServer) createAsked(ctx context.Context, x *exchange, names []st
 	errs := make([]error, len(names))
 	for i, made := range s.backend.CreateTopics(ctx, specs) {
 		errs[i] = made.Err
-		x.changed(auth.Topic(names[i]), "created automatically", made.Err)
+		x.auditChange(auth.Topic(names[i]), "created automatically", made.Err)
 		if errors.Is(made.Err, kerr.TopicAlreadyExists) {
 			errs[i] = nil
 		}

@@ -3,11 +3,12 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetCommit (key 8), versions 1-10
+// OffsetCommit (key 8)
 //
 //	1    generation and member; a timestamp that does not count, as in Kafka
 //	2    retention time instead, until 4; it does not count either
@@ -19,6 +20,24 @@ import (
 //
 // Partitions that do not exist are refused one by one; the coordinator stores the
 // others all or none. Answered when they are committed.
+var offsetCommitAPI = declaration{
+	handler:  asynchronous((*controlServer).offsetCommit),
+	versions: versions(1, 10),
+	shape:    mustShape("s 4@1+ s@1+ s@7+ 8@2-4 [{ s@0-9 16@10+ [{ 4 8 8@1-1 4@6+ s }] }]"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Read},
+	audit:    auditedIf(mayBeReset, auditOffsetCommit),
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.OffsetCommitRequest) string { return req.Group }),
+		errorCode: decodedCode(offsetCommitCode),
+	},
+	refusal:  groupRefusal,
+	confirm:  trustLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4@3+ [{ s@0-9 16@10+ [{ 4 2 }] }]"),
+}
 
 func (s *controlServer) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCommitRequest) {
 	s.commitOffsets(x, req, func(resp *kmsg.OffsetCommitResponse) { x.reply(resp) }, func(known *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
@@ -111,4 +130,16 @@ func commitResponse(req *kmsg.OffsetCommitRequest, code func(topicIDPartition) i
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
+}
+
+// offsetCommitCode returns the first error of a partition.
+func offsetCommitCode(resp *kmsg.OffsetCommitResponse) int16 {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return p.ErrorCode
+			}
+		}
+	}
+	return 0
 }

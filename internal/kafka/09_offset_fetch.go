@@ -4,11 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetFetch (key 9), versions 1-10
+// OffsetFetch (key 9)
 //
 //	1    offsets from the coordinator; errors partition by partition
 //	2    no topics (null) means all that the group has; an error of the whole
@@ -21,12 +22,31 @@ import (
 //
 // A partition without a committed offset, of any group, has offset -1 and no
 // error. Answers are verified: they are not older than the request.
+var offsetFetchAPI = declaration{
+	handler:  asynchronous((*controlServer).offsetFetch),
+	versions: versions(1, 10),
+	shape:    mustShape("s@0-7 [{ s [4] }]@0-7 [{ s s@9+ 4@9+ [{ s@8-9 16@10+ [4] }] }]@8+ 1@7+"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Describe, topic: auth.Describe},
+	audit:    notAudited,
+	route: route{
+		to:        ToCoordinator,
+		key:       offsetFetchKey,
+		otherwise: ToCustomRoute,
+		errorCode: decodedCode(offsetFetchCode),
+	},
+	refusal:  groupRefusal,
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4@3+ [{ s [{ 4 8 4@5+ s 2 }] }]@0-7 2@2-7 [{ s [{ s@8-9 16@10+ [{ 4 8 4 s 2 }] }] 2 }]@8+"),
+}
 
 func (s *controlServer) offsetFetch(_ context.Context, x *exchange, req *kmsg.OffsetFetchRequest) {
 	if x.version < 8 {
 		s.coordinateWith(x, req.Group, req, func(resp kmsg.Response, err error) {
 			if err != nil {
-				resp = groupRefusal(req, err)
+				resp = x.refusal(req, err)
 			}
 			fetched := resp.(*kmsg.OffsetFetchResponse)
 			if err == nil {
@@ -181,4 +201,34 @@ func noOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetch
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt
+}
+
+// offsetFetchKey returns the group of a request that is about exactly one.
+func offsetFetchKey(request kmsg.Request) (CoordinatorKey, bool) {
+	req := request.(*kmsg.OffsetFetchRequest)
+	switch {
+	case req.Version < 8:
+		return CoordinatorKey{Type: GroupKey, Name: req.Group}, true
+	case len(req.Groups) == 1:
+		return CoordinatorKey{Type: GroupKey, Name: req.Groups[0].Group}, true
+	}
+	return CoordinatorKey{}, false
+}
+
+// offsetFetchCode returns the error of the one group, wherever the response's version has it.
+func offsetFetchCode(resp *kmsg.OffsetFetchResponse) int16 {
+	if len(resp.Groups) > 0 {
+		return resp.Groups[0].ErrorCode
+	}
+	if resp.ErrorCode != 0 {
+		return resp.ErrorCode
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return p.ErrorCode
+			}
+		}
+	}
+	return 0
 }

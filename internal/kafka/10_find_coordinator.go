@@ -2,14 +2,16 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// FindCoordinator (key 10), versions 0-6
+// FindCoordinator (key 10)
 //
 //	0    groups; librdkafka takes it as the sign of a broker that knows lz4
 //	1    the kind of key: group, transaction, share group (6)
@@ -20,11 +22,20 @@ import (
 // __consumer_offsets, which the first request creates. As long as there is no
 // such leader clients get COORDINATOR_NOT_AVAILABLE, which they retry. The same holds
 // for a transactional id and __transaction_state.
+var findCoordinatorAPI = declaration{
+	handler:  synchronous((*controlServer).findCoordinator),
+	versions: versions(0, 6),
+	shape:    mustShape("s@0-3 1@1+ [s]@4+"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Describe, transaction: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{unserved: lacksCoordinator},
 
-const (
-	coordinatorGroup       = 0
-	coordinatorTransaction = 1
-)
+	responseShape: mustShape("4@1+ 2@0-3 s@1-3 4@0-3 s@0-3 4@0-3 [{ s 4 s 4 2 s }]@4+"),
+}
 
 var errNoSuchKind = backend.Errorf(kerr.InvalidRequest, "coordinators of this kind are not supported")
 
@@ -53,11 +64,11 @@ func (s *controlServer) coordinatorOf(ctx context.Context, x *exchange, kind int
 	none := backend.Broker{ID: -1, Port: -1}
 	node, err := int32(-1), errNoSuchKind
 	switch kind {
-	case coordinatorGroup:
+	case GroupKey:
 		if err = x.group(key); err == nil {
 			node, err = s.backend.GroupCoordinator(ctx, key)
 		}
-	case coordinatorTransaction:
+	case TransactionKey:
 		if err = x.transactional(key); err == nil {
 			node, err = s.opts.Transactions.TransactionCoordinator(ctx, key)
 		}
@@ -70,4 +81,11 @@ func (s *controlServer) coordinatorOf(ctx context.Context, x *exchange, kind int
 		return none, backend.Errorf(kerr.CoordinatorNotAvailable, "the coordinator, node %d, can't be reached", node)
 	}
 	return b, nil
+}
+
+// lacksCoordinator reports whether a response has an error for any key.
+func lacksCoordinator(response kmsg.Response) bool {
+	resp := response.(*kmsg.FindCoordinatorResponse)
+	failed := func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != 0 }
+	return resp.ErrorCode != 0 || slices.ContainsFunc(resp.Coordinators, failed)
 }

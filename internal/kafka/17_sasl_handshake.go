@@ -11,12 +11,27 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// SaslHandshake (key 17), versions 0-1
+// SaslHandshake (key 17)
 //
 //	0  the mechanism's messages follow as bare frames
 //	1  they follow in SaslAuthenticate
 //
 // A client that has logged in with SASL may do so again, as the same user (KIP-368).
+var saslHandshakeAPI = declaration{
+	handler:  asynchronous((*controlServer).saslHandshake),
+	versions: versions(0, 1),
+	shape:    mustShape("s"),
+	area:     securityArea,
+	rule:     rule{beforeLogin: true},
+	audit:    notAudited,
+	route:    route{to: toGateway},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("2 [s]"),
+}
+
 func (s *controlServer) saslHandshake(ctx context.Context, x *exchange, req *kmsg.SASLHandshakeRequest) {
 	l, resp := &x.conn.login, kmsg.NewPtrSASLHandshakeResponse()
 	defer x.reply(resp)

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ApiVersions (key 18), versions 0-5
+// ApiVersions (key 18)
 //
 //	0    the advertised ranges
 //	1    throttle time
@@ -19,6 +20,20 @@ import (
 //
 // An unknown version is answered in version 0 with UNSUPPORTED_VERSION and
 // the range of key 18 alone (KIP-511), so that any client can go down to it.
+var apiVersionsAPI = declaration{
+	handler:  synchronous((*controlServer).apiVersions),
+	versions: versions(0, 5),
+	shape:    mustShape("s@3+ s@3+ s@5+ 4@5+"),
+	area:     recordsArea,
+	rule:     rule{beforeLogin: true},
+	audit:    notAudited,
+	route:    route{to: toGateway},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("2 [{ 2 2 2 }] 4@1+ (0: [{ s 2 2 }]) (2: [{ s 2 2 }])"),
+}
 
 func (s *controlServer) apiVersions(ctx context.Context, x *exchange, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
@@ -33,10 +48,10 @@ func (s *controlServer) apiVersions(ctx context.Context, x *exchange, req *kmsg.
 	x.conn.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
 	for _, a := range s.apis.rows {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = a.key, a.min, a.max
+		k.ApiKey, k.MinVersion, k.MaxVersion = a.key, a.versions.min, a.versions.max
 		if f := s.opts.Forward; f != nil && !a.rule.beforeLogin {
 			var known bool
-			if k.MinVersion, k.MaxVersion, known = f.Range(a.key, a.min, a.max); !known {
+			if k.MinVersion, k.MaxVersion, known = f.Range(a.key, a.versions.min, a.versions.max); !known {
 				continue
 			}
 		}
@@ -44,7 +59,7 @@ func (s *controlServer) apiVersions(ctx context.Context, x *exchange, req *kmsg.
 	}
 	s.features().tell(resp, x.version)
 	if req.ClientSoftwareName == OwnSoftware && s.opts.HTTPAddr != "" && (s.opts.Authenticator == nil || x.conn.login.caller.Load() != nil) {
-		resp.UnknownTags.Set(TagHTTPAddress, []byte(s.opts.HTTPAddr))
+		tagged.HTTPAddress.Set(resp, s.opts.HTTPAddr)
 	}
 	return resp
 }
@@ -94,7 +109,7 @@ func replyUnsupportedApiVersions(x *exchange) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
 	k := kmsg.NewApiVersionsResponseApiKey()
-	k.ApiKey, k.MinVersion, k.MaxVersion = x.api.key, x.api.min, x.api.max
+	k.ApiKey, k.MinVersion, k.MaxVersion = x.api.key, x.api.versions.min, x.api.versions.max
 	resp.ApiKeys = append(resp.ApiKeys, k)
 	x.version = 0
 	x.reply(resp)
@@ -120,9 +135,5 @@ func validSoftware(s string) bool {
 	return s != ""
 }
 
-// A client that has logged in, and whose software is OwnSoftware, finds the server's HTTP address
-// in the tagged field TagHTTPAddress of the response.
-const (
-	OwnSoftware    = "raftsman"
-	TagHTTPAddress = 0x7261
-)
+// OwnSoftware is the software name with which a client asks for tagged.HTTPAddress.
+const OwnSoftware = "raftsman"

@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// CreateTopics (key 19), versions 0-7
+// CreateTopics (key 19)
 //
 //	1    validate only; error messages
 //	4    -1 partitions and -1 replicas mean the defaults (KIP-464); taken below
@@ -28,6 +28,18 @@ import (
 // request's timeout: in Kafka a partition has its leader when it is made. Clients ask
 // for Metadata once the answer is there, and some keep for seconds what that says, or
 // fail at a partition without a leader.
+var createTopicsAPI = declaration{
+	handler:  synchronous((*controlServer).createTopics),
+	versions: versions(0, 7),
+	shape:    mustShape("[{ s 4 2 [{ 4 [4] }] [{ s s }] }] 4 1@1+"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.Create}, // or on the cluster
+	audit:    audited(auditCreateTopics),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{redirect: redirectCreateTopics},
+}
 
 // maxCreate bounds the topics of one request, each of which is answered with all of its
 // configuration. Kafka takes as many partitions.
@@ -227,4 +239,20 @@ func checkTopicName(name string) error {
 		return backend.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
 	}
 	return nil
+}
+
+func auditCreateTopics(x *exchange, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+	if req.ValidateOnly {
+		return
+	}
+	for _, t := range resp.Topics {
+		x.auditf(auth.Topic(t.Topic), t.ErrorCode, "")
+	}
+}
+
+func redirectCreateTopics(_ *exchange, resp kmsg.Response) {
+	topics := resp.(*kmsg.CreateTopicsResponse).Topics
+	for i := range topics {
+		topics[i].ErrorCode = retriableCode(topics[i].ErrorCode)
+	}
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DeleteTopics (key 20), versions 0-6
+// DeleteTopics (key 20)
 //
 //	3    TOPIC_DELETION_DISABLED instead of INVALID_REQUEST
 //	4    flexible
@@ -19,6 +20,18 @@ import (
 //	6    topics by name or id
 //
 // Any node takes it. A tagged field can name a topic whose deletion is only checked.
+var deleteTopicsAPI = declaration{
+	handler:  synchronous((*controlServer).deleteTopics),
+	versions: versions(0, 6),
+	shape:    mustShape("[s]@0-5 [{ s 16 }]@6+ 4"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.Delete}, // with Describe, or on the cluster
+	audit:    audited(auditDeleteTopics),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{redirect: redirectDeleteTopics},
+}
 
 func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
@@ -29,7 +42,7 @@ func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg
 		t.Topic = kmsg.StringPtr(name)
 		topics = append(topics, t)
 	}
-	previewed, preview := clientutil.PreviewedTopic(req)
+	previewed, preview := previewedTopic(req)
 	if preview {
 		topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &previewed}}
 	}
@@ -117,5 +130,33 @@ func (s *controlServer) namedTopic(name *string, id [16]byte) (backend.TopicInfo
 			return info, nil
 		}
 		return backend.TopicInfo{}, kerr.UnknownTopicOrPartition
+	}
+}
+
+func auditDeleteTopics(x *exchange, req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) {
+	if _, isPreview := previewedTopic(req); isPreview {
+		return
+	}
+	for _, t := range resp.Topics {
+		name := "" // of an unknown id
+		if t.Topic != nil {
+			name = *t.Topic
+		}
+		x.auditf(auth.Topic(name), t.ErrorCode, "")
+	}
+}
+
+// previewedTopic returns the topic of a request that only checks its deletion.
+func previewedTopic(req *kmsg.DeleteTopicsRequest) (name string, isPreview bool) {
+	if len(req.Topics) > 0 || len(req.TopicNames) > 0 {
+		return "", false
+	}
+	return tagged.PreviewDeletion.Get(req)
+}
+
+func redirectDeleteTopics(_ *exchange, resp kmsg.Response) {
+	topics := resp.(*kmsg.DeleteTopicsResponse).Topics
+	for i := range topics {
+		topics[i].ErrorCode = retriableCode(topics[i].ErrorCode)
 	}
 }

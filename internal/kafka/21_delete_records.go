@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DeleteRecords (key 21), versions 0-2 (KIP-107)
+// DeleteRecords (key 21) (KIP-107)
 //
 //	2    flexible
 //
@@ -20,6 +21,20 @@ import (
 // offset below the log start changes nothing. The answer comes when that is
 // committed, so that it survives the leader, with the log start as the low
 // watermark. It does not wait in the reader. A tagged field asks for the message of an error.
+var deleteRecordsAPI = declaration{
+	handler:  asynchronous((*controlServer).deleteRecords),
+	versions: versions(0, 2),
+	shape:    mustShape("[{ s [{ 4 8 }] }] 4"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Delete},
+	audit:    audited(auditDeleteRecords),
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ s [{ 4 8 2 }] }]"),
+}
 
 // maxDeletes bounds how many partitions of one request are being changed at a
 // time.
@@ -78,10 +93,24 @@ func (s *controlServer) deletePartition(ctx context.Context, x *exchange, topic 
 		err = cmp.Or(err, protected)
 	}
 	if err != nil {
-		clientutil.ExplainTrim(p, &rp, *messageOf(err))
+		if tagged.WantTrimMessage.In(p) {
+			tagged.TrimMessage.Set(&rp, *messageOf(err))
+		}
 		rp.LowWatermark = -1
 		s.partitionFailed(x, topic, err)
 	}
 	rp.ErrorCode = codeOf(err)
 	return rp
+}
+
+func auditDeleteRecords(x *exchange, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
+	for i, t := range resp.Topics {
+		for j, p := range t.Partitions {
+			requested := &req.Topics[i].Partitions[j]
+			isPreview := requested.Offset == 0 && tagged.WantTrimMessage.In(requested)
+			if !isPreview {
+				x.auditf(auth.Topic(t.Topic), p.ErrorCode, "partition %d now starts at %d", p.Partition, p.LowWatermark)
+			}
+		}
+	}
 }

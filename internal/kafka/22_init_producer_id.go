@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// InitProducerId (key 22), versions 0-5
+// InitProducerId (key 22)
 //
 //	2    flexible
 //	3    the producer's present id and epoch (KIP-360)
@@ -22,6 +24,27 @@ import (
 // An idempotent producer gets a new id with epoch 0, also when it has one and
 // asks for a higher epoch: a new id is as good, and nobody need know the old.
 // A transactional id goes to its coordinator, which fences the previous producer.
+var initProducerIDAPI = declaration{
+	handler:  background((*controlServer).initProducerID),
+	versions: versions(0, 5),
+	shape:    mustShape("s 4 8@3+ 2@3+"),
+	area:     transactionsArea,
+	rule:     rule{transaction: auth.Write, topic: auth.Write, cluster: auth.IdempotentWrite}, // without an id, any topic or the cluster
+	audit:    notAudited,
+	route: route{
+		to:         ToCoordinator,
+		key:        initProducerKey,
+		otherwise:  ToAnyNode,
+		errorCode:  decodedCode(func(resp *kmsg.InitProducerIDResponse) int16 { return resp.ErrorCode }),
+		repeatable: true,
+	},
+	refusal:  refusedBy(refuseInitProducerID),
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2 8 2"),
+	txn:           &txnVersions{fenced: 4, abortable: 5, v2: never},
+}
 
 var errHalfProducer = backend.Errorf(kerr.InvalidRequest, "give both a producer id and an epoch, or neither")
 
@@ -55,4 +78,42 @@ func (s *controlServer) producerFor(ctx context.Context, x *exchange, req *kmsg.
 	}
 	p.ID, err = s.backend.InitProducerID(ctx)
 	return p, err
+}
+
+// initAudited initialises a transactional id, and records it if that fences another producer. Administrators abort
+// transactions that way.
+func (s *controlServer) initAudited(ctx context.Context, x *exchange, by backend.Transactor, timeout time.Duration) (txn.Producer, error) {
+	if s.opts.Gate == nil {
+		return s.opts.Transactions.InitTransactions(ctx, by, timeout)
+	}
+	before, describeErr := s.opts.Transactions.DescribeTransaction(ctx, by.ID)
+	producer, err := s.opts.Transactions.InitTransactions(ctx, by, timeout)
+
+	id := auth.TransactionalID(by.ID)
+	wasOpen := describeErr == nil && before.Phase == txn.Ongoing
+	mayHaveExisted := describeErr != nil || before.Known()
+	switch {
+	case wasOpen:
+		outcome := err
+		if errors.Is(err, kerr.ConcurrentTransactions) { // the abort is decided, and its markers are being written
+			outcome = nil
+		}
+		x.auditChange(id, fmt.Sprintf("abort the transaction of producer %d", before.Producer.ID), outcome)
+	case err == nil && mayHaveExisted:
+		s.opts.Gate.ChangedRoutinely(x.caller, x.api.name, id)
+	}
+	return producer, err
+}
+
+// initProducerKey returns the transactional id. Any node serves a producer that has none.
+func initProducerKey(request kmsg.Request) (CoordinatorKey, bool) {
+	id := request.(*kmsg.InitProducerIDRequest).TransactionalID
+	if id == nil {
+		return CoordinatorKey{}, false
+	}
+	return CoordinatorKey{Type: TransactionKey, Name: *id}, true
+}
+
+func refuseInitProducerID(_ *kmsg.InitProducerIDRequest, code int16) *kmsg.InitProducerIDResponse {
+	return &kmsg.InitProducerIDResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}
 }

@@ -3,11 +3,12 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 )
 
-// OffsetForLeaderEpoch (key 23), versions 2-4
+// OffsetForLeaderEpoch (key 23)
 //
 //	2    what librdkafka asks
 //	3    replica id: -1 for consumers, ignored
@@ -15,6 +16,20 @@ import (
 //
 // The highest epoch that is not above the one asked for, and where it ends;
 // -1 and -1 when there is none.
+var offsetForLeaderEpochAPI = declaration{
+	handler:  asynchronous((*controlServer).offsetForLeaderEpoch),
+	versions: versions(2, 4),
+	shape:    mustShape("4@3+ [{ s [{ 4 4@2+ 4 }] }]"),
+	area:     recordsArea,
+	rule:     rule{topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4@2+ [{ s [{ 2 4 4@1+ 8 }] }]"),
+}
 
 func (s *controlServer) offsetForLeaderEpoch(ctx context.Context, x *exchange, req *kmsg.OffsetForLeaderEpochRequest) {
 	var all []asked

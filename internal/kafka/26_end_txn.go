@@ -8,9 +8,10 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// EndTxn (key 26), versions 0-5
+// EndTxn (key 26)
 //
 //	2    PRODUCER_FENCED
 //	3    flexible
@@ -20,6 +21,25 @@ import (
 // Below version 5 nothing tells a delayed request from one for the producer's next transaction
 // (KAFKA-17754). If that was begun on a newer connection, this one is closed: a client that still
 // waits on it asks again.
+var endTxnAPI = declaration{
+	handler:  background((*controlServer).endTxn),
+	versions: versions(0, 5),
+	shape:    mustShape("s 8 2 1"),
+	area:     transactionsArea,
+	rule:     rule{transaction: auth.Write},
+	audit:    notAudited,
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(TransactionKey, func(req *kmsg.EndTxnRequest) string { return req.TransactionalID }),
+		errorCode: decodedCode(func(resp *kmsg.EndTxnResponse) int16 { return resp.ErrorCode }),
+	},
+	refusal:  refusedBy(refuseEndTxn),
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2 8@5+ 2@5+"),
+	txn:           &txnVersions{fenced: 2, abortable: 4, v2: 5},
+}
 
 func (s *controlServer) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
 	var next txn.Producer
@@ -37,4 +57,8 @@ func (s *controlServer) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTx
 	resp := kmsg.NewPtrEndTxnResponse()
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed(req.TransactionalID, err), next.ID, next.Epoch
 	return resp
+}
+
+func refuseEndTxn(_ *kmsg.EndTxnRequest, code int16) *kmsg.EndTxnResponse {
+	return &kmsg.EndTxnResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}
 }

@@ -12,12 +12,26 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// WriteTxnMarkers (key 27), versions 0-2 (KIP-664)
+// WriteTxnMarkers (key 27) (KIP-664)
 //
 //	1    flexible
 //
 // An operator aborts a producer's open transaction in single partitions, for one that its
 // coordinator has lost. Coordinators do not use this API, so it commits nothing.
+var writeTxnMarkersAPI = declaration{
+	handler:  background((*controlServer).writeTxnMarkers),
+	versions: versions(0, 2),
+	shape:    mustShape("[{ 8 2 1 [{ s [4] }] 4 1@2+ }]"),
+	area:     transactionsArea,
+	rule:     rule{cluster: auth.Alter}, // or ClusterAction
+	audit:    audited(auditWriteTxnMarkers),
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("[{ 8 [{ s [{ 4 2 }] }] }]"),
+}
 
 var errCommitMarker = backend.Errorf(kerr.InvalidRequest, "only a transaction's coordinator can commit it")
 
@@ -54,4 +68,14 @@ func (s *controlServer) abortIn(ctx context.Context, m *kmsg.WriteTxnMarkersRequ
 		return err
 	}
 	return s.opts.Transactions.AbortInPartition(ctx, txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}, m.CoordinatorEpoch, p)
+}
+
+func auditWriteTxnMarkers(x *exchange, _ *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse) {
+	for _, m := range resp.Markers {
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				x.auditf(auth.Topic(t.Topic), p.ErrorCode, "abort producer %d in partition %d", m.ProducerID, p.Partition)
+			}
+		}
+	}
 }

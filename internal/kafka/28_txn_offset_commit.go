@@ -3,10 +3,11 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TxnOffsetCommit (key 28), versions 0-6
+// TxnOffsetCommit (key 28)
 //
 //	2    leader epochs
 //	3    flexible; the member whose offsets they are (KIP-447)
@@ -15,6 +16,25 @@ import (
 //	6    topic ids
 //
 // It is an OffsetCommit whose offsets count once the transaction commits.
+var txnOffsetCommitAPI = declaration{
+	handler:  asynchronous((*controlServer).txnOffsetCommit),
+	versions: versions(0, 6),
+	shape:    mustShape("s s 8 2 4@3+ s@3+ s@3+ [{ s@0-5 16@6+ [{ 4 8 4@2+ s }] }]"),
+	area:     transactionsArea,
+	rule:     rule{transaction: auth.Write, group: auth.Read, topic: auth.Read},
+	audit:    notAudited,
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.TxnOffsetCommitRequest) string { return req.Group }),
+		errorCode: decodedCode(txnOffsetCommitCode),
+	},
+	refusal:  refusedBy(refuseTxnOffsetCommit),
+	confirm:  trustLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ s@0-5 16@6+ [{ 4 2 }] }]"),
+	txn:           &txnVersions{fenced: never, abortable: 4, v2: 5},
+}
 
 func (s *controlServer) txnOffsetCommit(ctx context.Context, x *exchange, req *kmsg.TxnOffsetCommitRequest) {
 	commit := asOffsetCommit(req)
@@ -56,6 +76,30 @@ func (x *exchange) asTxnResponse(committed *kmsg.OffsetCommitResponse) *kmsg.Txn
 		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: x.txnCode(p.ErrorCode)})
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+// txnOffsetCommitCode returns a code only if it says that the coordinator has moved.
+func txnOffsetCommitCode(resp *kmsg.TxnOffsetCommitResponse) int16 {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if MovedCoordinator(p.ErrorCode) {
+				return p.ErrorCode
+			}
+		}
+	}
+	return 0
+}
+
+func refuseTxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetCommitResponse {
+	resp := kmsg.NewPtrTxnOffsetCommitResponse()
+	for _, t := range req.Topics {
+		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}

@@ -4,10 +4,24 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeAcls (key 29), versions 0-3: see acls.go.
+// DescribeAcls (key 29): see acls.go.
+var describeACLsAPI = declaration{
+	handler:  synchronous((*controlServer).describeACLs),
+	versions: versions(0, 3),
+	shape:    mustShape(aclShape),
+	area:     securityArea,
+	rule:     rule{cluster: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+}
+
 func (s *controlServer) describeACLs(_ context.Context, x *exchange, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	filter := aclFilter(&kmsg.DeleteACLsRequestFilter{

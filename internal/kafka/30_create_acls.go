@@ -9,7 +9,20 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// CreateAcls (key 30), versions 0-3: see acls.go. An ACL that exists is no error.
+// CreateAcls (key 30): see acls.go. An ACL that exists is no error.
+var createACLsAPI = declaration{
+	handler:  synchronous((*controlServer).createACLs),
+	versions: versions(0, 3),
+	shape:    mustShape("[{ " + aclShape + " }]"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.Alter},
+	audit:    audited(auditCreateACLs),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
+
 func (s *controlServer) createACLs(ctx context.Context, x *exchange, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
@@ -37,4 +50,10 @@ func (s *controlServer) createACLs(ctx context.Context, x *exchange, req *kmsg.C
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)})
 	}
 	return resp
+}
+
+func auditCreateACLs(x *exchange, req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) {
+	for i, result := range resp.Results {
+		x.auditf(auth.Cluster(), result.ErrorCode, "%s", createdACL(&req.Creations[i]))
+	}
 }

@@ -10,8 +10,21 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DeleteAcls (key 31), versions 0-3: see acls.go. Each filter is answered with the deleted ACLs
+// DeleteAcls (key 31): see acls.go. Each filter is answered with the deleted ACLs
 // that it matches, so one ACL may be listed under several.
+var deleteACLsAPI = declaration{
+	handler:  synchronous((*controlServer).deleteACLs),
+	versions: versions(0, 3),
+	shape:    mustShape("[{ " + aclShape + " }]"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.Alter},
+	audit:    audited(auditDeleteACLs),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
+
 func (s *controlServer) deleteACLs(ctx context.Context, x *exchange, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
@@ -47,4 +60,12 @@ func (s *controlServer) deleteACLs(ctx context.Context, x *exchange, req *kmsg.D
 		resp.Results = append(resp.Results, result)
 	}
 	return resp
+}
+
+func auditDeleteACLs(x *exchange, _ *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse) {
+	for _, result := range resp.Results {
+		for i := range result.MatchingACLs {
+			x.auditf(auth.Cluster(), 0, "%s", deletedACL(&result.MatchingACLs[i]))
+		}
+	}
 }

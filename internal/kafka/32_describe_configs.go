@@ -8,12 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeConfigs (key 32), versions 0-4
+// DescribeConfigs (key 32)
 //
 //	1    where a value comes from, and on request its synonyms (KIP-226)
 //	3    type, and on request documentation (KIP-569)
@@ -24,6 +25,20 @@ import (
 // Nothing is sensitive: passwords are no configurations here. A broker
 // describes itself, and with an empty name what was set for all brokers. A group
 // has configurations whether it exists or not.
+var describeConfigsAPI = declaration{
+	handler:  synchronous((*controlServer).describeConfigs),
+	versions: versions(0, 4),
+	shape:    mustShape("[{ 1 s [s] }] 1@1+ 1@3+"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.DescribeConfigs, group: auth.DescribeConfigs, cluster: auth.DescribeConfigs},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+
+	responseShape: mustShape("4 [{ 2 s 1 s [{ s s 1 1@0-0 1@1+ 1 [{ s s 1 }]@1+ 1@3+ s@3+ }] }]"),
+}
 
 func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
@@ -42,15 +57,10 @@ func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kms
 		} else if err == nil {
 			entries, err = s.backend.DescribeConfigs(resource)
 		}
-		if r.ResourceType == kmsg.ConfigResourceTypeTopic && (err == nil || errors.Is(err, kerr.UnknownTopicOrPartition)) && clientutil.AsksForMirror(req) {
-			s.backend.MirrorHold(r.ResourceName).AddTo(&rr)
-		}
 		s.unexpected(x, r.ResourceName, err)
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
-		if err == nil && resource.Type == backend.ConfigTopic && clientutil.AsksForFactor(req) {
-			if t, ok := s.backend.TopicSummary(resource.Name); ok {
-				clientutil.SetFactor(&rr, clientutil.Factor{Replicas: int(t.Factor), Provisional: t.Provisional})
-			}
+		if r.ResourceType == kmsg.ConfigResourceTypeTopic {
+			s.addTopicTags(req, &rr, err)
 		}
 		for j := range entries {
 			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, entries[j].Def.Name) {
@@ -63,6 +73,27 @@ func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kms
 		resp.Resources = append(resp.Resources, rr)
 	}
 	return resp
+}
+
+// addTopicTags adds the private fields that a request asks for. err is the result of describing the topic.
+func (s *controlServer) addTopicTags(req *kmsg.DescribeConfigsRequest, topic *kmsg.DescribeConfigsResponseResource, err error) {
+	mayBeMirrored := err == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
+	if mayBeMirrored && tagged.WantMirror.In(req) {
+		if hold := s.backend.MirrorHold(topic.ResourceName); hold.Mirror != "" {
+			tagged.Mirror.Set(topic, hold)
+		}
+	}
+	if err != nil || !tagged.WantFactor.In(req) {
+		return
+	}
+	info, ok := s.backend.TopicSummary(topic.ResourceName)
+	if !ok {
+		return
+	}
+	tagged.Factor.Set(topic, uint16(info.Factor))
+	if info.Provisional {
+		tagged.ProvisionalFactor.Mark(topic)
+	}
 }
 
 // checkValueLengths refuses a value that no response can hold. It was stored by hand, or up to release 0.5.0.
@@ -87,7 +118,9 @@ func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Desc
 	}
 	c.Source, c.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Def.Type)
 	c.IsDefault = e.Source == config.Default
-	clientutil.SetAuthor(&c.UnknownTags, e.Author)
+	if e.Author != "" {
+		tagged.DescribedAuthor.Set(&c, e.Author)
+	}
 	if req.IncludeSynonyms {
 		for i := range e.Synonyms {
 			v := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()

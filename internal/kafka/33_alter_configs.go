@@ -3,20 +3,34 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterConfigs (key 33), versions 0-2
+// AlterConfigs (key 33)
 //
 //	2    flexible
 //
 // What is not named falls back to its default: clients that know
 // IncrementalAlterConfigs use that. Any node takes it for topics and for all
 // brokers; a broker takes its own.
+var alterConfigsAPI = declaration{
+	handler:  synchronous((*controlServer).alterConfigs),
+	versions: versions(0, 2),
+	shape:    mustShape("[{ 1 s [{ s s }] }] 1"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.AlterConfigs, group: auth.AlterConfigs, cluster: auth.AlterConfigs},
+	audit:    audited(auditAlterConfigs),
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
@@ -60,4 +74,17 @@ func (s *controlServer) alterConfigs(ctx context.Context, x *exchange, req *kmsg
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)
 	}
 	return resp
+}
+
+func auditAlterConfigs(x *exchange, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) {
+	if req.ValidateOnly {
+		return
+	}
+	for i, r := range resp.Resources {
+		var changes []string
+		for _, c := range req.Resources[i].Configs {
+			changes = append(changes, auditedSetting(c.Name, c.Value, r.ErrorCode))
+		}
+		x.auditf(configured(r.ResourceType, r.ResourceName), r.ErrorCode, "%s", strings.Join(changes, " "))
+	}
 }

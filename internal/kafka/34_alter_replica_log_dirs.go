@@ -9,15 +9,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterReplicaLogDirs (key 34), versions 0-2 (KIP-113)
+// AlterReplicaLogDirs (key 34) (KIP-113)
 //
 //	2    flexible
 //
 // A node has one directory, in which its replicas are already: a move there is
 // done, and one to elsewhere is LOG_DIR_NOT_FOUND. A replica that another node
 // has is REPLICA_NOT_AVAILABLE, unless it is being reassigned to this node.
+var alterReplicaLogDirsAPI = declaration{
+	handler:  synchronous((*controlServer).alterReplicaLogDirs),
+	versions: versions(0, 2),
+	shape:    mustShape("[{ s [{ s [4] }] }]"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Alter}, // there is one directory, so nothing changes
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ s [{ 4 2 }] }]"),
+}
 
 func (s *controlServer) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	in := make(map[string]map[backend.TopicPartition]bool) // the replicas of each directory

@@ -6,9 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeLogDirs (key 35), versions 0-5 (KIP-113)
+// DescribeLogDirs (key 35) (KIP-113)
 //
 //	2    flexible
 //	3    an error of the whole response
@@ -18,6 +19,20 @@ import (
 // A node has one directory and tells of its own replicas. Sizes are of record
 // batches in segments; what waits in the write-ahead log for its segment is not
 // counted. Null topics are all.
+var describeLogDirsAPI = declaration{
+	handler:  synchronous((*controlServer).describeLogDirs),
+	versions: versions(0, 5),
+	shape:    mustShape("[{ s [4] }]"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2@3+ [{ 2 s [{ s [{ 4 8 8 1 }] }] 8@4+ 8@4+ 1@5+ }]"),
+}
 
 func (s *controlServer) describeLogDirs(_ context.Context, x *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()

@@ -10,13 +10,28 @@ import (
 	"github.com/raftsman/raftsman/internal/security/access"
 )
 
-// SaslAuthenticate (key 36), versions 0-2
+// SaslAuthenticate (key 36)
 //
 //	1  how long the login lasts (KIP-368)
 //	2  flexible
 //
 // Clients give up after SASL_AUTHENTICATION_FAILED. So a node that can't judge credentials now
 // closes the connection instead.
+var saslAuthenticateAPI = declaration{
+	handler:  asynchronous((*controlServer).saslAuthenticate),
+	versions: versions(0, 2),
+	shape:    mustShape("y"),
+	area:     securityArea,
+	rule:     rule{beforeLogin: true},
+	audit:    notAudited,
+	route:    route{to: toGateway},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("2 s y 8@1+"),
+}
+
 func (s *controlServer) saslAuthenticate(ctx context.Context, x *exchange, req *kmsg.SASLAuthenticateRequest) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	defer x.reply(resp)

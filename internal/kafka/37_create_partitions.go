@@ -8,15 +8,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// CreatePartitions (key 37), versions 0-3
+// CreatePartitions (key 37)
 //
 //	2    flexible
 //
 // The count is the new total. Assignments, if there are any, are those of the
 // new partitions, in order. Any node takes it. The answer waits for leaders as
 // that of CreateTopics does.
+var createPartitionsAPI = declaration{
+	handler:  synchronous((*controlServer).createPartitions),
+	versions: versions(0, 3),
+	shape:    mustShape("[{ s 4 [{ [4] }] }] 4 1"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.Alter},
+	audit:    audited(auditCreatePartitions),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{redirect: redirectCreatePartitions},
+}
 
 func (s *controlServer) createPartitions(ctx context.Context, x *exchange, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(req.TimeoutMillis))
@@ -92,4 +105,20 @@ func (s *controlServer) createPartitionsSpec(t *kmsg.CreatePartitionsRequestTopi
 		spec.Assignments = append(spec.Assignments, a.Replicas)
 	}
 	return spec, nil
+}
+
+func auditCreatePartitions(x *exchange, req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) {
+	if req.ValidateOnly {
+		return
+	}
+	for _, t := range resp.Topics {
+		x.auditf(auth.Topic(t.Topic), t.ErrorCode, "")
+	}
+}
+
+func redirectCreatePartitions(_ *exchange, resp kmsg.Response) {
+	topics := resp.(*kmsg.CreatePartitionsResponse).Topics
+	for i := range topics {
+		topics[i].ErrorCode = retriableCode(topics[i].ErrorCode)
+	}
 }

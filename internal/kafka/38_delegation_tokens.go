@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,10 +9,15 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// CreateDelegationToken (key 38) and DescribeDelegationToken (key 41), versions 1-3;
-// RenewDelegationToken (key 39) and ExpireDelegationToken (key 40), versions 1-2 (KIP-48)
+// The APIs of delegation tokens (keys 38 to 41, KIP-48)
 //
 // There are no delegation tokens. The errors are those of a Kafka without delegation.token.secret.key.
+var (
+	createDelegationTokenAPI   = alwaysRefused(versions(1, 3), "s@3+ s@3+ [{ s s }] 8", createDelegationToken)
+	renewDelegationTokenAPI    = alwaysRefused(versions(1, 2), "y 8", renewDelegationToken)
+	expireDelegationTokenAPI   = alwaysRefused(versions(1, 2), "y 8", expireDelegationToken)
+	describeDelegationTokenAPI = alwaysRefused(versions(1, 3), "[{ s s }]", describeDelegationToken)
+)
 
 // tokenRefusal is the error code of a valid request about tokens.
 func (x *exchange) tokenRefusal() int16 {
@@ -23,7 +27,7 @@ func (x *exchange) tokenRefusal() int16 {
 	return kerr.DelegationTokenAuthDisabled.Code
 }
 
-func createDelegationToken(_ context.Context, x *exchange, req *kmsg.CreateDelegationTokenRequest) *kmsg.CreateDelegationTokenResponse {
+func createDelegationToken(x *exchange, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
 	notUser := func(r kmsg.CreateDelegationTokenRequestRenewer) bool { return r.PrincipalType+":" != auth.UserPrefix }
 	resp := &kmsg.CreateDelegationTokenResponse{ErrorCode: x.tokenRefusal(), IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1}
 	switch {
@@ -48,14 +52,14 @@ func (x *exchange) mayCreateToken(req *kmsg.CreateDelegationTokenRequest) bool {
 	return owner == x.caller.Principal || x.sees(auth.CreateTokens, auth.Resource{Type: auth.UserType, Name: owner})
 }
 
-func renewDelegationToken(_ context.Context, x *exchange, _ *kmsg.RenewDelegationTokenRequest) *kmsg.RenewDelegationTokenResponse {
+func renewDelegationToken(x *exchange, _ *kmsg.RenewDelegationTokenRequest) kmsg.Response {
 	return &kmsg.RenewDelegationTokenResponse{ErrorCode: x.tokenRefusal(), ExpiryTimestamp: -1}
 }
 
-func expireDelegationToken(_ context.Context, x *exchange, _ *kmsg.ExpireDelegationTokenRequest) *kmsg.ExpireDelegationTokenResponse {
+func expireDelegationToken(x *exchange, _ *kmsg.ExpireDelegationTokenRequest) kmsg.Response {
 	return &kmsg.ExpireDelegationTokenResponse{ErrorCode: x.tokenRefusal(), ExpiryTimestamp: -1}
 }
 
-func describeDelegationToken(_ context.Context, x *exchange, _ *kmsg.DescribeDelegationTokenRequest) *kmsg.DescribeDelegationTokenResponse {
+func describeDelegationToken(x *exchange, _ *kmsg.DescribeDelegationTokenRequest) kmsg.Response {
 	return &kmsg.DescribeDelegationTokenResponse{ErrorCode: x.tokenRefusal()}
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ElectLeaders (key 43), versions 0-2 (KIP-183, KIP-460)
+// ElectLeaders (key 43) (KIP-183, KIP-460)
 //
 //	1    preferred or unclean election
 //	2    flexible
@@ -21,6 +22,18 @@ import (
 // partitions, and those that need no election are left out then. An unclean
 // election, which would lose acknowledged records, is refused. Any node takes
 // it, and it does not wait in the reader.
+var electLeadersAPI = declaration{
+	handler:  asynchronous((*controlServer).electLeaders),
+	versions: versions(0, 2),
+	shape:    mustShape("1@1+ [{ s [4] }] 4"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Alter},
+	audit:    audited(auditElectLeaders),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
 
 const electUnclean = 1
 
@@ -110,4 +123,12 @@ func (s *controlServer) electEach(ctx context.Context, x *exchange, partitions [
 		}
 	}
 	return errs
+}
+
+func auditElectLeaders(x *exchange, _ *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			x.auditf(auth.Topic(t.Topic), p.ErrorCode, "partition %d", p.Partition)
+		}
+	}
 }

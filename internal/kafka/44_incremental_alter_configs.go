@@ -4,23 +4,37 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339)
+// IncrementalAlterConfigs (key 44) (KIP-339)
 //
 //	1    flexible
 //
 // Sets and deletes; appends to lists and takes from them. What is not named
 // stays. Any node takes it for topics and for all brokers; a broker takes its
-// own. With the tag of losses.Ask, a change that deletes records has to be accepted.
+// own. With tagged.WantVerdict, a change that deletes records has to be accepted.
+var incrementalAlterConfigsAPI = declaration{
+	handler:  synchronous((*controlServer).incrementalAlterConfigs),
+	versions: versions(0, 1),
+	shape:    mustShape("[{ 1 s [{ s 1 s }] }] 1"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.AlterConfigs, group: auth.AlterConfigs, cluster: auth.AlterConfigs},
+	audit:    audited(auditIncrementalAlterConfigs),
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) incrementalAlterConfigs(ctx context.Context, x *exchange, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
@@ -40,12 +54,14 @@ func (s *controlServer) incrementalAlterConfigs(ctx context.Context, x *exchange
 			err = s.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
 		}
 		change := backend.ConfigChange{Change: config.Change{Ops: ops}, MayDescribe: s.describer(x)}
-		if asked, acceptLoss := losses.Asked(r); asked {
+		if acceptLoss, wanted := tagged.WantVerdict.Get(r); wanted {
 			change.Verdict = new(losses.Verdict)
 			change.AcceptLoss = acceptLoss
 		}
 		for _, c := range r.Configs {
-			change.Authors = clientutil.AddAuthor(change.Authors, c.Name, &c.UnknownTags)
+			if author, ok := tagged.KeptAuthor.Get(&c); ok {
+				change.Authors = clientutil.AddAuthor(change.Authors, c.Name, author)
+			}
 		}
 		if err == nil {
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)
@@ -87,4 +103,18 @@ func configOps(r *kmsg.IncrementalAlterConfigsRequestResource) ([]config.Op, err
 		ops = append(ops, op)
 	}
 	return ops, checkConfigNames(ops)
+}
+
+func auditIncrementalAlterConfigs(x *exchange, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) {
+	if req.ValidateOnly {
+		return
+	}
+	for i, r := range resp.Resources {
+		var changes []string
+		for _, c := range req.Resources[i].Configs {
+			operation := strings.ToLower(c.Op.String())
+			changes = append(changes, operation+" "+auditedSetting(c.Name, c.Value, r.ErrorCode))
+		}
+		x.auditf(configured(r.ResourceType, r.ResourceName), r.ErrorCode, "%s", strings.Join(changes, ", "))
+	}
 }

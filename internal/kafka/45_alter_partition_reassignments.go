@@ -7,9 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterPartitionReassignments (key 45), versions 0-1 (KIP-455)
+// AlterPartitionReassignments (key 45) (KIP-455)
 //
 //	0    flexible
 //	1    the client may forbid another number of replicas (KIP-860)
@@ -19,6 +20,18 @@ import (
 // for a partition that is moving takes the place of the first; null stops it,
 // or gets an error. Any node takes it, and it does not wait in the
 // reader.
+var alterReassignmentsAPI = declaration{
+	handler:  asynchronous((*controlServer).alterReassignments),
+	versions: versions(0, 1),
+	shape:    mustShape("4 1@1+ [{ s [{ 4 [4] }] }]"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Alter},
+	audit:    audited(auditAlterReassignments),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) alterReassignments(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) {
 	x.conn.wg.Go(func() {
@@ -86,4 +99,12 @@ func (s *controlServer) checkReassignment(tp backend.TopicPartition, replicas []
 		return backend.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", have, len(replicas))
 	}
 	return nil
+}
+
+func auditAlterReassignments(x *exchange, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse) {
+	for i, t := range resp.Topics {
+		for j, p := range t.Partitions {
+			x.auditf(auth.Topic(t.Topic), p.ErrorCode, "partition %d to nodes %v", p.Partition, req.Topics[i].Partitions[j].Replicas)
+		}
+	}
 }

@@ -4,14 +4,27 @@ import (
 	"context"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListPartitionReassignments (key 46), version 0 (KIP-455)
+// ListPartitionReassignments (key 46) (KIP-455)
 //
 // Moves that somebody has asked for and that are not done, those that wait for
 // their turn too; not what the balancer does by itself. Null topics are all. Any
 // node takes it.
+var listReassignmentsAPI = declaration{
+	handler:  synchronous((*controlServer).listReassignments),
+	versions: versions(0, 0),
+	shape:    mustShape("4 [{ s [4] }]"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+}
 
 func (s *controlServer) listReassignments(_ context.Context, x *exchange, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()

@@ -4,13 +4,30 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetDelete (key 47), version 0
+// OffsetDelete (key 47)
 //
 // Offsets of topics that members are subscribed to stay: GROUP_SUBSCRIBED_TO_TOPIC.
+var offsetDeleteAPI = declaration{
+	handler:  asynchronous((*controlServer).offsetDelete),
+	versions: versions(0, 0),
+	shape:    mustShape("s [{ s [{ 4 }] }]"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Delete, topic: auth.Read},
+	audit:    audited(auditOffsetDelete),
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.OffsetDeleteRequest) string { return req.Group }),
+		errorCode: leadingCode(never),
+	},
+	refusal:  groupRefusal,
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) offsetDelete(_ context.Context, x *exchange, req *kmsg.OffsetDeleteRequest) {
 	known := *req
@@ -60,4 +77,12 @@ func (s *controlServer) offsetDelete(_ context.Context, x *exchange, req *kmsg.O
 		}
 		x.reply(resp)
 	})
+}
+
+func auditOffsetDelete(x *exchange, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			x.auditf(auth.Group(req.Group), p.ErrorCode, "%s/%d", t.Topic, p.Partition)
+		}
+	}
 }

@@ -13,11 +13,26 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeClientQuotas (key 48), versions 0-1 (KIP-546)
+// DescribeClientQuotas (key 48) (KIP-546)
 //
 //	1  flexible
 //
 // An entity must have each part that the filter names, and if the filter is strict no other.
+var describeClientQuotasAPI = declaration{
+	handler:  synchronous((*controlServer).describeClientQuotas),
+	versions: versions(0, 1),
+	shape:    mustShape("[{ s 1 s }] 1"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.DescribeConfigs},
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+
+	responseShape: mustShape("4 2 s [{ [{ s s }] [{ s 8 }] }]"),
+}
+
 func (s *controlServer) describeClientQuotas(_ context.Context, x *exchange, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	policy, err := s.policy(x)

@@ -3,7 +3,9 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,11 +14,24 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterClientQuotas (key 49), versions 0-1 (KIP-546)
+// AlterClientQuotas (key 49) (KIP-546)
 //
 //	1  flexible
 //
 // Each entity is changed wholly or not at all. Any node takes it, also with security off.
+var alterClientQuotasAPI = declaration{
+	handler:  synchronous((*controlServer).alterClientQuotas),
+	versions: versions(0, 1),
+	shape:    mustShape("[{ [{ s s }] [{ s 8 1 }] }] 1"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.AlterConfigs},
+	audit:    audited(auditAlterClientQuotas),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
+
 func (s *controlServer) alterClientQuotas(ctx context.Context, x *exchange, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
@@ -76,4 +91,22 @@ func (s *controlServer) alterQuota(ctx context.Context, e auth.Entity, ops []kms
 		}
 		maps.Copy(limits, set)
 	})
+}
+
+func auditAlterClientQuotas(x *exchange, req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse) {
+	if req.ValidateOnly {
+		return
+	}
+	for i, result := range resp.Entries {
+		entity, _ := quotaEntity(req.Entries[i].Entity) // the result has the error
+		var changes []string
+		for _, op := range req.Entries[i].Ops {
+			if op.Remove {
+				changes = append(changes, "remove "+op.Key)
+			} else {
+				changes = append(changes, fmt.Sprintf("%s=%.10g", op.Key, op.Value))
+			}
+		}
+		x.auditf(auth.Cluster(), result.ErrorCode, "%s: %s", entity.Path(), strings.Join(changes, ", "))
+	}
 }

@@ -12,12 +12,25 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
+// DescribeUserScramCredentials (key 50) (KIP-554)
+//
+// It tells mechanisms and iterations, never a salt or a key. No users means all.
+var describeUserCredentialsAPI = declaration{
+	handler:  synchronous((*controlServer).describeUserCredentials),
+	versions: versions(0, 0),
+	shape:    mustShape("[{ s }]"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+}
+
 // scramMechanisms are indexed by their numbers in the protocol.
 var scramMechanisms = [...]string{1: auth.ScramSHA256, 2: auth.ScramSHA512}
 
-// DescribeUserScramCredentials (key 50), version 0 (KIP-554)
-//
-// It tells mechanisms and iterations, never a salt or a key. No users means all.
 func (s *controlServer) describeUserCredentials(_ context.Context, x *exchange, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	var names []string

@@ -11,10 +11,23 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterUserScramCredentials (key 51), version 0 (KIP-554)
+// AlterUserScramCredentials (key 51) (KIP-554)
 //
 // As in Kafka, a request may change one credential of each user. Any node takes it, also with
 // security off, so that users can be created before it is turned on.
+var alterUserCredentialsAPI = declaration{
+	handler:  synchronous((*controlServer).alterUserCredentials),
+	versions: versions(0, 0),
+	shape:    mustShape("[{ s 1 }] [{ s 1 4 y y }]"),
+	area:     securityArea,
+	rule:     rule{cluster: auth.Alter},
+	audit:    audited(auditAlterUserCredentials),
+	route:    route{to: ToAnyNode},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
+
 func (s *controlServer) alterUserCredentials(ctx context.Context, x *exchange, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
@@ -99,4 +112,12 @@ func newCredentialChange(user string, mechanism int8) credentialChange {
 		return credentialChange{err: backend.Errorf(kerr.UnsupportedSaslMechanism, "unknown SCRAM mechanism %d", mechanism)}
 	}
 	return credentialChange{mechanism: scramMechanisms[mechanism]}
+}
+
+func auditAlterUserCredentials(x *exchange, req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse) {
+	changes, _ := credentialChanges(req)
+	for _, result := range resp.Results {
+		user := auth.Resource{Type: auth.UserType, Name: result.User}
+		x.auditf(user, result.ErrorCode, "%s", changes[result.User])
+	}
 }

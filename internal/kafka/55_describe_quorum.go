@@ -7,9 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeQuorum (key 55), versions 0-2
+// DescribeQuorum (key 55)
 //
 //	0    flexible
 //	1    when voters fetched last: not known, none fetches from another
@@ -18,6 +19,20 @@ import (
 // Kafka has the cluster's metadata in a log of its own, of which this tells; here
 // etcd has it. The leader is the node that decides about the cluster, voters are
 // those that would take over, and offsets are etcd's revision.
+var describeQuorumAPI = declaration{
+	handler:  synchronous((*controlServer).describeQuorum),
+	versions: versions(0, 2),
+	shape:    mustShape("[{ s [{ 4 }] }]"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("2 s@2+ [{ s [{ 4 2 s@2+ 4 4 8 [{ 4 16@2+ 8 8@1+ 8@1+ }] [{ 4 16@2+ 8 8@1+ 8@1+ }] }] }] [{ 4 [{ s s 2 }] }]@2+"),
+}
 
 const metadataTopic = "__cluster_metadata"
 

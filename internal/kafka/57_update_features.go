@@ -8,14 +8,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// UpdateFeatures (key 57), versions 0-2 (KIP-584)
+// UpdateFeatures (key 57) (KIP-584)
 //
 //	1    validation only; safe and unsafe downgrades
 //	2    one error for the whole request
 //
 // Features follow the cluster's feature level, so only a request that changes nothing succeeds.
+var updateFeaturesAPI = declaration{
+	handler:  synchronous((*controlServer).updateFeatures),
+	versions: versions(0, 2),
+	shape:    mustShape("4 [{ s 2 1 }] 1@1+"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.Alter}, // it changes nothing
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) updateFeatures(_ context.Context, x *exchange, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()

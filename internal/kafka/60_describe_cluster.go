@@ -6,15 +6,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
-// DescribeCluster (key 60), versions 0-2
+// DescribeCluster (key 60)
 //
 //	0    flexible
 //	1    endpoints of brokers or of controllers: brokers only
 //	2    fenced brokers, on request: those that are not live (KIP-1073)
+var describeClusterAPI = declaration{
+	handler:  synchronous((*controlServer).describeCluster),
+	versions: versions(0, 2),
+	shape:    mustShape("1 1@1+ 1@2+"),
+	area:     administrationArea,
+	rule:     rule{anyCaller: true},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2 s 1@1+ s 4 [{ 4 s 4 s 1@2+ }] 4"),
+}
 
 const (
 	endpointBrokers     = 1
@@ -48,7 +62,9 @@ func (s *controlServer) describeCluster(_ context.Context, x *exchange, req *kms
 			resp.Brokers = append(resp.Brokers, rb)
 		}
 	}
-	clientutil.TellStanding(req, resp, s.opts.Gate.Standing(x.caller))
+	if tagged.WantStanding.In(req) {
+		tagged.Standing.Set(resp, new(s.opts.Gate.Standing(x.caller)))
+	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = x.clusterOperations()
 	}

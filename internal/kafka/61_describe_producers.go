@@ -10,13 +10,28 @@ import (
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeProducers (key 61), version 0 (KIP-664)
+// DescribeProducers (key 61) (KIP-664)
 //
 // The producers that a partition remembers, with their open transactions. Any replica answers with
 // what it has applied. Raftsman's own clients get only the leader's answer: from a follower that lags, a
 // backup could miss a restore in progress, and a mirror an open transaction.
+var describeProducersAPI = declaration{
+	handler:  asynchronous((*controlServer).describeProducers),
+	versions: versions(0, 0),
+	shape:    mustShape("[{ s [4] }]"),
+	area:     transactionsArea,
+	rule:     rule{topic: auth.Read},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ s [{ 4 2 s [{ 8 4 4 8 4 8 }] }] }]"),
+}
 
 func (s *controlServer) describeProducers(ctx context.Context, x *exchange, req *kmsg.DescribeProducersRequest) {
 	var all []asked

@@ -7,11 +7,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeTransactions (key 65), version 0 (KIP-664)
+// DescribeTransactions (key 65) (KIP-664)
 //
 // Topics that the caller may not describe are left out.
+var describeTransactionsAPI = declaration{
+	handler:  background((*controlServer).describeTransactions),
+	versions: versions(0, 0),
+	shape:    mustShape("[s]"),
+	area:     transactionsArea,
+	rule:     rule{transaction: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  refusedBy(refuseDescribeTransactions),
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ 2 s s 4 8 8 2 [{ s [4] }] }]"),
+}
 
 func (s *controlServer) describeTransactions(ctx context.Context, x *exchange, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
@@ -47,4 +62,13 @@ func (x *exchange) describeTransaction(one *kmsg.DescribeTransactionsResponseTra
 			one.Topics = append(one.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: p.Topic, Partitions: []int32{p.Index}})
 		}
 	}
+}
+
+func refuseDescribeTransactions(req *kmsg.DescribeTransactionsRequest, code int16) *kmsg.DescribeTransactionsResponse {
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	for _, id := range req.TransactionalIDs {
+		refused := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code}
+		resp.TransactionStates = append(resp.TransactionStates, refused)
+	}
+	return resp
 }

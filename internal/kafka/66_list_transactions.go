@@ -9,17 +9,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ListTransactions (key 66), versions 0-2 (KIP-664)
+// ListTransactions (key 66) (KIP-664)
 //
 //	1    a filter by duration (KIP-994)
 //	2    a filter by a regular expression for the whole id (KIP-1152)
 //
 // A node lists the ids that it coordinates: clients ask all nodes. With a txn.Hold the request
 // holds commits back for a backup instead, and with a txn.CompactionHold compactions.
+var listTransactionsAPI = declaration{
+	handler:  background((*controlServer).listTransactions),
+	versions: versions(0, 2),
+	shape:    mustShape("[s] [8] 8@1+ s@2+"),
+	area:     transactionsArea,
+	rule:     rule{transaction: auth.Describe, cluster: auth.ClusterAction}, // the latter to hold commits
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2 [s] [{ s 8 s }]"),
+	listsAll:      true,
+}
 
 // maxIDPattern bounds the work of compiling a client's regular expression.
 const maxIDPattern = 4 << 10
@@ -84,7 +100,9 @@ func (s *controlServer) listMatching(ctx context.Context, x *exchange, req *kmsg
 		return (len(req.StateFilters) == 0 || phases[t.Phase]) && (len(req.ProducerIDFilters) == 0 || listed) &&
 			(req.DurationFilterMillis < 0 || now-t.Started > req.DurationFilterMillis)
 	})
-	covered.Tell(&req.UnknownTags, &resp.UnknownTags)
+	if tagged.WantTransactionCoverage.In(req) {
+		tagged.TransactionCoverage.Set(resp, covered)
+	}
 	found = slices.DeleteFunc(found, func(t txn.Summary) bool {
 		return !named(t.ID) || !x.sees(x.api.rule.transaction, auth.TransactionalID(t.ID))
 	})

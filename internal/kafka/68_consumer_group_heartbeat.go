@@ -9,14 +9,31 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ConsumerGroupHeartbeat (key 68), versions 0-1 (KIP-848)
+// ConsumerGroupHeartbeat (key 68) (KIP-848)
 //
 //	1    regular expressions; the client chooses its member id
 //
 // The sender must be allowed to describe every topic that it names. A regular expression matches
 // only topics that it may describe.
+var consumerGroupHeartbeatAPI = declaration{
+	handler:  asynchronous((*controlServer).consumerGroupHeartbeat),
+	versions: versions(0, 1),
+	shape:    mustShape("s s 4 s s 4 [s] s@1+ s [{ 16 [4] }]"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Describe},
+	audit:    notAudited,
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.ConsumerGroupHeartbeatRequest) string { return req.Group }),
+		errorCode: leadingCode(0),
+	},
+	refusal:  groupRefusal,
+	confirm:  trustLeader,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	refuse := func(err error) {

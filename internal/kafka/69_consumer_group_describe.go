@@ -11,12 +11,26 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ConsumerGroupDescribe (key 69), versions 0-1 (KIP-848)
+// ConsumerGroupDescribe (key 69) (KIP-848)
 //
 //	1    the protocol of each member
 //
 // A classic group is GROUP_ID_NOT_FOUND. A group is refused as a whole if it is assigned a topic
 // that the caller may not describe.
+var consumerGroupDescribeAPI = declaration{
+	handler:  asynchronous((*controlServer).consumerGroupDescribe),
+	versions: versions(0, 1),
+	shape:    mustShape("[s] 1"),
+	area:     consumerGroupsArea,
+	rule:     rule{group: auth.Describe, topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  groupRefusal,
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ 2 s s s 4 4 s [{ s s s 4 s s [s] s { [{ 16 s [4] }] } { [{ 16 s [4] }] } 1@1+ }] 4 }]"),
+}
 
 func (s *controlServer) consumerGroupDescribe(_ context.Context, x *exchange, req *kmsg.ConsumerGroupDescribeRequest) {
 	names := distinct(req.Groups, func(name string) string { return name })

@@ -9,15 +9,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ListConfigResources (key 74), versions 0-1 (KIP-1142)
+// ListConfigResources (key 74) (KIP-1142)
 //
 //	0    subscriptions to client metrics (KIP-714), which there are none of
 //	1    the types that are asked for; none means all
 //
 // What has configurations: topics, live brokers, and groups for which something is set.
 // Client metrics have none here, and there are no broker loggers.
+var listConfigResourcesAPI = declaration{
+	handler:  synchronous((*controlServer).listConfigResources),
+	versions: versions(0, 1),
+	shape:    mustShape("[1]@1+"),
+	area:     administrationArea,
+	rule:     rule{cluster: auth.DescribeConfigs},
+	audit:    notAudited,
+	route:    route{to: ToAnyNode, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: mayShowOldSettings,
+}
 
 func (s *controlServer) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()

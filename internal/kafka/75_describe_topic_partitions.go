@@ -11,13 +11,27 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeTopicPartitions (key 75), version 0 (KIP-966)
+// DescribeTopicPartitions (key 75) (KIP-966)
 //
 // Topics in order of their names, a limited number of partitions at a time: the
 // answer ends with a cursor, the partition at which the next request begins. No
 // topics means all of them. Nothing is created, and a partition without a live
 // leader has leader -1, without an error. There are no eligible leader replicas:
 // only an in-sync replica can lead.
+var describeTopicPartitionsAPI = declaration{
+	handler:  synchronous((*controlServer).describeTopicPartitions),
+	versions: versions(0, 0),
+	shape:    mustShape("[{ s }] 4 ?{ s 4 }"),
+	area:     administrationArea,
+	rule:     rule{topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute, repeatable: true},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: &minorityRule{unserved: descriptionLacksLeaders, misleads: knowsNoTopic},
+
+	responseShape: mustShape("4 [{ 2 s 16 1 [{ 2 4 4 4 [4] [4] [4] [4] [4] }] 4 }] ?{ s 4 }"),
+}
 
 // maxDescribedPartitions is Kafka's max.request.partition.size.limit.
 const maxDescribedPartitions = 2000
@@ -121,4 +135,31 @@ func describePartitions(t backend.TopicInfo, first, end int, live live, operatio
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt
+}
+
+// descriptionLacksLeaders reports whether a response has a topic with an error, or a partition without a leader.
+func descriptionLacksLeaders(resp kmsg.Response) bool {
+	for _, t := range resp.(*kmsg.DescribeTopicPartitionsResponse).Topics {
+		if t.ErrorCode != 0 {
+			return true
+		}
+		for _, p := range t.Partitions {
+			if p.LeaderID < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// knowsNoTopic reports whether a response says nothing but that topics do not exist. The Java admin client takes
+// any error in it as final, but asks another node if the connection ends.
+func knowsNoTopic(resp kmsg.Response) bool {
+	topics := resp.(*kmsg.DescribeTopicPartitionsResponse).Topics
+	for _, t := range topics {
+		if t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			return false
+		}
+	}
+	return len(topics) > 0
 }

@@ -8,12 +8,29 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ShareGroupHeartbeat (key 76), version 1 (KIP-932)
+// ShareGroupHeartbeat (key 76) (KIP-932)
 //
 // The sender must be allowed to describe every topic that it names. Below the feature level the API is
 // advertised and refused: without it, librdkafka's share consumer waits for ever and reports nothing.
+var shareGroupHeartbeatAPI = declaration{
+	handler:  asynchronous((*controlServer).shareGroupHeartbeat),
+	versions: versions(1, 1),
+	shape:    mustShape("s s 4 s [s]"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Describe},
+	audit:    notAudited,
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.ShareGroupHeartbeatRequest) string { return req.GroupID }),
+		errorCode: leadingCode(0),
+	},
+	refusal:  groupRefusal,
+	confirm:  trustLeader,
+	minority: respondsAsUsual,
+}
 
 var errShareGroups = backend.Errorf(kerr.UnsupportedVersion,
 	"raftsman has no share groups below feature level %d: use a consumer group, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.ShareGroups)

@@ -10,10 +10,24 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ShareGroupDescribe (key 77), version 1 (KIP-932)
+// ShareGroupDescribe (key 77) (KIP-932)
 //
 // A group of another type is GROUP_ID_NOT_FOUND. A group is refused as a whole if it is assigned a
 // topic that the caller may not describe.
+var shareGroupDescribeAPI = declaration{
+	handler:  asynchronous((*controlServer).shareGroupDescribe),
+	versions: versions(1, 1),
+	shape:    mustShape("[s] 1"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Describe, topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  groupRefusal,
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ 2 s s s 4 4 s [{ s s 4 s s [s] { [{ 16 s [4] }] } }] 4 }]"),
+}
 
 func (s *controlServer) shareGroupDescribe(_ context.Context, x *exchange, req *kmsg.ShareGroupDescribeRequest) {
 	names := distinct(req.GroupIDs, func(name string) string { return name })

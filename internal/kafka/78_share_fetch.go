@@ -10,14 +10,31 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ShareFetch (key 78), versions 1-2 (KIP-932)
+// ShareFetch (key 78) (KIP-932)
 //
 //	2    a strict record limit (KIP-1206); renewals (KIP-1222)
 //
 // A request takes its place in a session (78_share_fetch_session.go), commits its acknowledgements
 // (79_share_acknowledge.go), and then acquires records (78_share_fetch_acquire.go).
+var shareFetchAPI = declaration{
+	handler:  dataPath((*Server).shareFetch),
+	versions: versions(1, 2),
+	shape:    mustShape("s s 4 4 4 4 4 4 1@2+ 1@2+ " + shareTopicsShape + " [{ 16 [4] }]"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Read},
+	audit:    notAudited,
+	route:    route{to: toGateway},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 2 s 4@1+ [{ 16 [{ 4 2 s 2 s { 4 4 } y [{ 8 8 2 }] }] }] [{ 4 s 4 s }]"),
+	frame:         pooledFrame,
+	byteQuota:     auth.ConsumerByteRate,
+}
 
 // maxShareMemberID is the length of a UUID.
 const maxShareMemberID = 36
@@ -96,10 +113,6 @@ func (s *Server) shareFetch(ctx context.Context, x *exchange, req *kmsg.ShareFet
 
 // MaxWait is how long the request may wait for records.
 func (c *ShareCall) MaxWait() time.Duration { return min(millis(c.Request.MaxWaitMillis), fetchWait) }
-
-func inShareSession(key int16) bool {
-	return kmsg.Key(key) == kmsg.ShareFetch || kmsg.Key(key) == kmsg.ShareAcknowledge
-}
 
 func (c *ShareCall) isFetch() bool { return kmsg.Key(c.x.api.key) == kmsg.ShareFetch }
 

@@ -9,13 +9,28 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// ShareAcknowledge (key 79), versions 1-2 (KIP-932)
+// ShareAcknowledge (key 79) (KIP-932)
 //
 //	2    renewals, and the lock timeout in the response (KIP-1222)
 //
 // It is served as a ShareFetch that asks for no records and leaves the session's partitions alone.
+var shareAcknowledgeAPI = declaration{
+	handler:  dataPath((*Server).shareAcknowledge),
+	versions: versions(1, 2),
+	shape:    mustShape("s s 4 1@2+ " + shareTopicsShape),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Read},
+	audit:    notAudited,
+	route:    route{to: toGateway},
+	refusal:  noRefusal,
+	confirm:  notForGroups,
+	minority: respondsAsUsual,
+
+	frame: pooledFrame,
+}
 
 // shareTopicsShape is the part that both requests have.
 const shareTopicsShape = "[{ 16 [{ 4 [{ 8 8 [1] }] }] }]"

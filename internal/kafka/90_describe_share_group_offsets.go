@@ -7,18 +7,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DescribeShareGroupOffsets (key 90), versions 0-1 (KIP-932)
+// DescribeShareGroupOffsets (key 90) (KIP-932)
 //
 //	1    lag (KIP-1226)
 //
 // No topics (null) means all that the group has and the caller may describe. An unknown group, topic or
 // partition has offset -1 and no error. So has a partition that refuses the group, with the reason as its
 // message. The offsets come from the partitions' leaders, and are not older than the request.
-// A tagged field asks for more: see clientutil.AddShareReports.
+// tagged.WantShareReport and tagged.WantFinished ask for more.
+var describeShareGroupOffsetsAPI = declaration{
+	handler:  asynchronous((*controlServer).describeShareGroupOffsets),
+	versions: versions(0, 1),
+	shape:    mustShape("[{ s [{ s [4] }] }]"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Describe, topic: auth.Describe},
+	audit:    notAudited,
+	route:    route{to: ToCustomRoute},
+	refusal:  refusedBy(refuseDescribeShareGroupOffsets),
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+
+	responseShape: mustShape("4 [{ s [{ s 16 [{ 4 8 4 8@1+ 2 s }] }] 2 s }]"),
+}
 
 func (s *controlServer) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	whole, detailed := make(once[string]), make(once[string])
@@ -30,8 +45,9 @@ func (s *controlServer) describeShareGroupOffsets(_ context.Context, x *exchange
 	})
 	for i, g := range groups {
 		c := s.newShareOffsetsCall(x, req, g.GroupID)
-		c.req.All, c.req.Report = g.Topics == nil, clientutil.WantsShareReports(&g)
-		c.req.AsksFinished = clientutil.AsksFinished(&g) && detailed.first(g.GroupID)
+		c.req.All = g.Topics == nil
+		c.req.Report = tagged.WantShareReport.In(&g)
+		c.req.AsksFinished = tagged.WantFinished.In(&g) && detailed.first(g.GroupID)
 		for _, t := range g.Topics {
 			add := c.topic(t.Topic)
 			for _, index := range t.Partitions {
@@ -69,10 +85,14 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: index, StartOffset: -1, Lag: -1}
 		if r := c.results[topicPartition{t.Topic, index}]; r.Found {
 			p.StartOffset, p.Lag, p.LeaderEpoch = r.Start, r.Lag, r.LeaderEpoch
-			clientutil.SetShareReport(&p, r.Report)
-			clientutil.SetFinished(&p.UnknownTags, r.Finished.Within(&c.room, r.Start))
+			if r.Report != nil {
+				tagged.ShareReport.Set(&p, r.Report)
+			}
+			if finished := r.Finished.Within(&c.room, r.Start); finished != "" {
+				tagged.Finished.Set(&p, finished)
+			}
 			if r.Reopens {
-				clientutil.SetReopens(&p)
+				tagged.Reopens.Mark(&p)
 			}
 		} else if r.Code != kerr.UnknownTopicOrPartition.Code {
 			p.ErrorCode, p.ErrorMessage = r.Code, shareResultMessage(r)
@@ -80,4 +100,12 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	return topic
+}
+
+func refuseDescribeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsRequest, code int16) *kmsg.DescribeShareGroupOffsetsResponse {
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	for _, g := range req.Groups {
+		resp.Groups = append(resp.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID, ErrorCode: code})
+	}
+	return resp
 }

@@ -5,17 +5,34 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// AlterShareGroupOffsets (key 91), version 0 (KIP-932)
+// AlterShareGroupOffsets (key 91) (KIP-932)
 //
 // The group is created if it is missing, and must have no members. Each partition forgets its deliveries.
 // After offset -1, share.auto.offset.reset applies again. A restore adds the finished offsets in a tagged field.
+var alterShareGroupOffsetsAPI = declaration{
+	handler:  asynchronous((*controlServer).alterShareGroupOffsets),
+	versions: versions(0, 0),
+	shape:    mustShape("s [{ s [{ 4 8 }] }]"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Read, topic: auth.Read},
+	audit:    audited(auditAlterShareGroupOffsets),
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.AlterShareGroupOffsetsRequest) string { return req.GroupID }),
+		errorCode: leadingCode(0),
+	},
+	refusal:  refusedBy(refuseAlterShareGroupOffsets),
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) alterShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
-	if clientutil.IsRedrive(req) {
+	if tagged.RedriveRequest.In(req) {
 		s.redrive(x, req)
 		return
 	}
@@ -23,7 +40,8 @@ func (s *controlServer) alterShareGroupOffsets(_ context.Context, x *exchange, r
 	for _, t := range req.Topics {
 		add := c.topic(t.Topic)
 		for _, p := range t.Partitions {
-			add(p.Partition, p.StartOffset, clientutil.FinishedOf(&p.UnknownTags))
+			finished, _ := tagged.RestoredFinished.Get(&p)
+			add(p.Partition, p.StartOffset, finished)
 		}
 	}
 	c.send(func(got *group.ShareOffsetsResponse) {
@@ -41,4 +59,24 @@ func (s *controlServer) alterShareGroupOffsets(_ context.Context, x *exchange, r
 			resp.Topics = append(resp.Topics, topic)
 		}
 	})
+}
+
+func auditAlterShareGroupOffsets(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) {
+	resource := auth.Group(req.GroupID)
+	if tagged.RedriveRequest.In(req) {
+		auditRedrive(x, req, resp.ErrorCode)
+		return
+	}
+	if len(resp.Topics) == 0 {
+		x.auditf(resource, resp.ErrorCode, "")
+	}
+	for i, t := range resp.Topics {
+		for j, p := range t.Partitions {
+			x.auditf(resource, p.ErrorCode, "%s/%d=%d", t.Topic, p.Partition, req.Topics[i].Partitions[j].StartOffset)
+		}
+	}
+}
+
+func refuseAlterShareGroupOffsets(_ *kmsg.AlterShareGroupOffsetsRequest, code int16) *kmsg.AlterShareGroupOffsetsResponse {
+	return &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: code}
 }

@@ -1,10 +1,12 @@
 package kafka
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
@@ -15,10 +17,10 @@ import (
 var errRedriveLevel = backend.Errorf(kerr.UnsupportedVersion,
 	"a redrive needs feature level %d: upgrade all nodes and run raftsman cluster level --raise", featurelevel.Queues)
 
-// redrive serves a clientutil.Redrive, with the permissions of a reset.
+// redrive serves a tagged.RedriveRequest, with the permissions of a reset.
 func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest) {
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
-	r, _, err := clientutil.RedriveOf(req)
+	r, _, err := redriveOf(req)
 	switch {
 	case c.refused != nil:
 	case err != nil:
@@ -33,7 +35,9 @@ func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsReq
 		case result.Code != 0:
 			x.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: result.Code, ErrorMessage: shareResultMessage(result)})
 		default:
-			x.reply(clientutil.RedriveResponse(result.State))
+			resp := new(kmsg.AlterShareGroupOffsetsResponse)
+			tagged.RedriveState.Set(resp, result.State)
+			x.reply(resp)
 		}
 	}
 	if c.topic(r.Topic)(r.Partition, 0, ""); len(c.req.Partitions) > 0 {
@@ -45,9 +49,27 @@ func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsReq
 	c.send(respond)
 }
 
+var errMalformedRedrive = errors.New("the redrive request is malformed")
+
+// redriveOf decodes a request's redrive, and its change if it has one.
+func redriveOf(req *kmsg.AlterShareGroupOffsetsRequest) (tagged.Redrive, share.Change, error) {
+	r, ok := tagged.RedriveRequest.Get(req)
+	if !ok || len(req.Topics) > 0 {
+		return tagged.Redrive{}, share.Change{}, errMalformedRedrive
+	}
+	if len(r.Change) == 0 {
+		return r, share.Change{}, nil
+	}
+	change, _, err := share.DecodeChange(r.Change)
+	if err != nil || change.Op != share.Redrive {
+		return r, share.Change{}, errMalformedRedrive
+	}
+	return r, change, nil
+}
+
 // auditRedrive leaves out the requests that only read.
-func auditRedrive(req *kmsg.AlterShareGroupOffsetsRequest, code int16, note auditNote) {
-	r, change, err := clientutil.RedriveOf(req)
+func auditRedrive(x *exchange, req *kmsg.AlterShareGroupOffsetsRequest, code int16) {
+	r, change, err := redriveOf(req)
 	if err != nil || len(r.Change) == 0 {
 		return
 	}
@@ -55,5 +77,5 @@ func auditRedrive(req *kmsg.AlterShareGroupOffsetsRequest, code int16, note audi
 	for _, offsets := range change.Ranges {
 		records += offsets.End - offsets.First
 	}
-	note(auth.Group(req.GroupID), code, "redrive %.249s/%d records=%d", r.Topic, r.Partition, records)
+	x.auditf(auth.Group(req.GroupID), code, "redrive %.249s/%d records=%d", r.Topic, r.Partition, records)
 }

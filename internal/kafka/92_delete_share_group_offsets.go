@@ -7,12 +7,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// DeleteShareGroupOffsets (key 92), version 0 (KIP-932)
+// DeleteShareGroupOffsets (key 92) (KIP-932)
 //
 // The group must have no members. The request fails as a whole if a partition is unavailable, or has
 // records that wait for the dead-letter topic.
+var deleteShareGroupOffsetsAPI = declaration{
+	handler:  asynchronous((*controlServer).deleteShareGroupOffsets),
+	versions: versions(0, 0),
+	shape:    mustShape("s [{ s }]"),
+	area:     shareGroupsArea,
+	rule:     rule{group: auth.Delete, topic: auth.Read},
+	audit:    audited(auditDeleteShareGroupOffsets),
+	route: route{
+		to:        ToCoordinator,
+		key:       keyIn(GroupKey, func(req *kmsg.DeleteShareGroupOffsetsRequest) string { return req.GroupID }),
+		errorCode: leadingCode(0),
+	},
+	refusal:  refusedBy(refuseDeleteShareGroupOffsets),
+	confirm:  confirmLeader,
+	minority: respondsAsUsual,
+}
 
 func (s *controlServer) deleteShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
@@ -42,4 +59,18 @@ func (s *controlServer) deleteShareGroupOffsets(_ context.Context, x *exchange, 
 			resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: c.ids[t.Topic], ErrorCode: r.Code, ErrorMessage: shareResultMessage(r)})
 		}
 	})
+}
+
+func auditDeleteShareGroupOffsets(x *exchange, req *kmsg.DeleteShareGroupOffsetsRequest, resp *kmsg.DeleteShareGroupOffsetsResponse) {
+	resource := auth.Group(req.GroupID)
+	if len(resp.Topics) == 0 {
+		x.auditf(resource, resp.ErrorCode, "")
+	}
+	for _, t := range resp.Topics {
+		x.auditf(resource, t.ErrorCode, "%s", t.Topic)
+	}
+}
+
+func refuseDeleteShareGroupOffsets(_ *kmsg.DeleteShareGroupOffsetsRequest, code int16) *kmsg.DeleteShareGroupOffsetsResponse {
+	return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: code}
 }

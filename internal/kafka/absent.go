@@ -23,59 +23,70 @@ const (
 )
 
 const (
-	streamsTopicsShape   = "[{ s 4 2 [{ s s }] }]"
-	streamsTopologyShape = "?{ 4 [{ s [s] [s] " + streamsTopicsShape + " [s] " + streamsTopicsShape + " [{ [2] [2] [2] }] }] }"
-	streamsTasksShape    = "[{ s [4] }] [{ s [4] }] [{ s [4] }]"
-	streamsNodeShape     = "{ s 1 [s] s [s] [s] }"
+	streamsTopicsShape    = "[{ s 4 2 [{ s s }] }]"
+	streamsTopologyShape  = "?{ 4 [{ s [s] [s] " + streamsTopicsShape + " [s] " + streamsTopicsShape + " [{ [2] [2] [2] }] }] }"
+	streamsTasksShape     = "[{ s [4] }] [{ s [4] }] [{ s [4] }]"
+	streamsNodeShape      = "{ s 1 [s] s [s] [s] }"
+	streamsHeartbeatShape = "s s 4 4 s s 4 " + streamsTopologyShape + " " + streamsTasksShape + " s ?{ s 2 } [{ s s }] [{ s 4 8 }] [{ s 4 8 }] 1"
+	streamsUpdateShape    = "s s 4 { [{ s [" + streamsNodeShape + "] }] [{ " + streamsNodeShape + " " + streamsNodeShape + " }] }"
 )
 
-func absentAPIs() []*api {
-	return []*api{
-		row(0, 0, "4", refusal(refuseUnregisterBroker)),
-		row(0, 1, "s 4 4 16 [{ s s 2 }] 1@1+", refusal(refuseAddRaftVoter)),
-		row(0, 0, "s 4 16", refusal(refuseRemoveRaftVoter)),
-		row(0, 0, "4", refusal(refuseUnregisterController)),
-		row(0, 0, "s [{ 16 [{ 4 4 8 }] }]", refusal(refuseInitializeShareGroupState)),
-		row(0, 0, "s [{ 16 [{ 4 4 }] }]", refusal(refuseReadShareGroupState)),
-		row(0, 1, "s [{ 16 [{ 4 4 4 8 4@1+ [{ 8 8 1 2 }] }] }]", refusal(refuseWriteShareGroupState)),
-		row(0, 0, "s [{ 16 [{ 4 }] }]", refusal(refuseDeleteShareGroupState)),
-		row(0, 1, "s [{ 16 [{ 4 4 }] }]", refusal(refuseReadShareGroupStateSummary)),
-		row(0, 1, "s s 4 4 s s 4 "+streamsTopologyShape+" "+streamsTasksShape+" s ?{ s 2 } [{ s s }] [{ s 4 8 }] [{ s 4 8 }] 1", refusal(refuseStreamsHeartbeat)),
-		row(0, 1, "[s] 1 1@1+", refusal(refuseStreamsDescribe)),
-		row(0, 0, "s s 4 { [{ s ["+streamsNodeShape+"] }] [{ "+streamsNodeShape+" "+streamsNodeShape+" }] }", refusal(refuseStreamsTopology)),
+var (
+	unregisterBrokerAPI           = alwaysRefused(versions(0, 0), "4", refuseUnregisterBroker)
+	addRaftVoterAPI               = alwaysRefused(versions(0, 1), "s 4 4 16 [{ s s 2 }] 1@1+", refuseAddRaftVoter)
+	removeRaftVoterAPI            = alwaysRefused(versions(0, 0), "s 4 16", refuseRemoveRaftVoter)
+	unregisterControllerAPI       = alwaysRefused(versions(0, 0), "4", refuseUnregisterController)
+	initializeShareGroupStateAPI  = alwaysRefused(versions(0, 0), "s [{ 16 [{ 4 4 8 }] }]", refuseInitializeShareGroupState)
+	readShareGroupStateAPI        = alwaysRefused(versions(0, 0), "s [{ 16 [{ 4 4 }] }]", refuseReadShareGroupState)
+	writeShareGroupStateAPI       = alwaysRefused(versions(0, 1), "s [{ 16 [{ 4 4 4 8 4@1+ [{ 8 8 1 2 }] }] }]", refuseWriteShareGroupState)
+	deleteShareGroupStateAPI      = alwaysRefused(versions(0, 0), "s [{ 16 [{ 4 }] }]", refuseDeleteShareGroupState)
+	readShareGroupStateSummaryAPI = alwaysRefused(versions(0, 1), "s [{ 16 [{ 4 4 }] }]", refuseReadShareGroupStateSummary)
+	streamsHeartbeatAPI           = alwaysRefused(versions(0, 1), streamsHeartbeatShape, refuseStreamsHeartbeat)
+	streamsDescribeAPI            = alwaysRefused(versions(0, 1), "[s] 1 1@1+", refuseStreamsDescribe)
+	streamsTopologyAPI            = alwaysRefused(versions(0, 0), streamsUpdateShape, refuseStreamsTopology)
+)
+
+// alwaysRefused declares an API whose requests all fail. It needs a login, and no ACL.
+func alwaysRefused[Q kmsg.Request](advertised versionRange, shape string, refuse func(*exchange, Q) kmsg.Response) declaration {
+	return declaration{
+		handler:  newHandler(func(_ context.Context, x *exchange, req Q) { x.reply(refuse(x, req)) }),
+		versions: advertised,
+		shape:    mustShape(shape),
+		area:     alwaysRefusedArea,
+		rule:     rule{anyCaller: true},
+		audit:    notAudited,
+		route:    route{to: ToAnyNode},
+		refusal:  noRefusal,
+		confirm:  notForGroups,
+		minority: respondsAsUsual,
 	}
 }
 
-// refusal turns a function of the request alone into a handler.
-func refusal[Q kmsg.Request](f func(Q) kmsg.Response) func(context.Context, *exchange, Q) {
-	return func(_ context.Context, x *exchange, req Q) { x.reply(f(req)) }
-}
-
-func refuseUnregisterBroker(*kmsg.UnregisterBrokerRequest) kmsg.Response {
+func refuseUnregisterBroker(_ *exchange, _ *kmsg.UnregisterBrokerRequest) kmsg.Response {
 	return &kmsg.UnregisterBrokerResponse{ErrorCode: absentCode, ErrorMessage: new(noQuorum)}
 }
 
-func refuseAddRaftVoter(*kmsg.AddRaftVoterRequest) kmsg.Response {
+func refuseAddRaftVoter(_ *exchange, _ *kmsg.AddRaftVoterRequest) kmsg.Response {
 	return &kmsg.AddRaftVoterResponse{ErrorCode: absentCode, ErrorMessage: new(noQuorum)}
 }
 
-func refuseRemoveRaftVoter(*kmsg.RemoveRaftVoterRequest) kmsg.Response {
+func refuseRemoveRaftVoter(_ *exchange, _ *kmsg.RemoveRaftVoterRequest) kmsg.Response {
 	return &kmsg.RemoveRaftVoterResponse{ErrorCode: absentCode, ErrorMessage: new(noQuorum)}
 }
 
-func refuseUnregisterController(*kmsg.UnregisterControllerRequest) kmsg.Response {
+func refuseUnregisterController(_ *exchange, _ *kmsg.UnregisterControllerRequest) kmsg.Response {
 	return &kmsg.UnregisterControllerResponse{ErrorCode: absentCode, ErrorMessage: new(noQuorum)}
 }
 
-func refuseStreamsHeartbeat(*kmsg.StreamsGroupHeartbeatRequest) kmsg.Response {
+func refuseStreamsHeartbeat(_ *exchange, _ *kmsg.StreamsGroupHeartbeatRequest) kmsg.Response {
 	return &kmsg.StreamsGroupHeartbeatResponse{ErrorCode: absentCode, ErrorMessage: new(noStreams)}
 }
 
-func refuseStreamsTopology(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest) kmsg.Response {
+func refuseStreamsTopology(_ *exchange, _ *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) kmsg.Response {
 	return &kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: absentCode, ErrorMessage: new(noStreams)}
 }
 
-func refuseStreamsDescribe(req *kmsg.StreamsGroupDescribeRequest) kmsg.Response {
+func refuseStreamsDescribe(_ *exchange, req *kmsg.StreamsGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	message := new(noStreams)
 	for _, name := range req.Groups {
@@ -84,7 +95,7 @@ func refuseStreamsDescribe(req *kmsg.StreamsGroupDescribeRequest) kmsg.Response 
 	return resp
 }
 
-func refuseInitializeShareGroupState(req *kmsg.InitializeShareGroupStateRequest) kmsg.Response {
+func refuseInitializeShareGroupState(_ *exchange, req *kmsg.InitializeShareGroupStateRequest) kmsg.Response {
 	resp := kmsg.NewPtrInitializeShareGroupStateResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.InitializeShareGroupStateResponseTopic{TopicID: t.TopicID}
@@ -96,7 +107,7 @@ func refuseInitializeShareGroupState(req *kmsg.InitializeShareGroupStateRequest)
 	return resp
 }
 
-func refuseReadShareGroupState(req *kmsg.ReadShareGroupStateRequest) kmsg.Response {
+func refuseReadShareGroupState(_ *exchange, req *kmsg.ReadShareGroupStateRequest) kmsg.Response {
 	resp := kmsg.NewPtrReadShareGroupStateResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.ReadShareGroupStateResponseTopic{TopicID: t.TopicID}
@@ -108,7 +119,7 @@ func refuseReadShareGroupState(req *kmsg.ReadShareGroupStateRequest) kmsg.Respon
 	return resp
 }
 
-func refuseWriteShareGroupState(req *kmsg.WriteShareGroupStateRequest) kmsg.Response {
+func refuseWriteShareGroupState(_ *exchange, req *kmsg.WriteShareGroupStateRequest) kmsg.Response {
 	resp := kmsg.NewPtrWriteShareGroupStateResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.WriteShareGroupStateResponseTopic{TopicID: t.TopicID}
@@ -120,7 +131,7 @@ func refuseWriteShareGroupState(req *kmsg.WriteShareGroupStateRequest) kmsg.Resp
 	return resp
 }
 
-func refuseDeleteShareGroupState(req *kmsg.DeleteShareGroupStateRequest) kmsg.Response {
+func refuseDeleteShareGroupState(_ *exchange, req *kmsg.DeleteShareGroupStateRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteShareGroupStateResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.DeleteShareGroupStateResponseTopic{TopicID: t.TopicID}
@@ -132,7 +143,7 @@ func refuseDeleteShareGroupState(req *kmsg.DeleteShareGroupStateRequest) kmsg.Re
 	return resp
 }
 
-func refuseReadShareGroupStateSummary(req *kmsg.ReadShareGroupStateSummaryRequest) kmsg.Response {
+func refuseReadShareGroupStateSummary(_ *exchange, req *kmsg.ReadShareGroupStateSummaryRequest) kmsg.Response {
 	resp := kmsg.NewPtrReadShareGroupStateSummaryResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.ReadShareGroupStateSummaryResponseTopic{TopicID: t.TopicID}

@@ -84,7 +84,7 @@ func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int
 			b.Fatal(err)
 		}
 		c.queue.push(x)
-		a.handle(ctx, x, req)
+		x.handle(ctx, req)
 		xs, _ = c.queue.take(xs[:0], writeStep)
 		bufs = xs[0].out.appendTo(bufs[:0])
 		if err := c.send(bufs); err != nil {

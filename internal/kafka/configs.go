@@ -146,3 +146,12 @@ func checkConfigNames(ops []config.Op) error {
 	}
 	return nil
 }
+
+// auditedSetting describes a setting for the audit log. It leaves out a value that was refused, which may be one of
+// Kafka's passwords.
+func auditedSetting(name string, value *string, code int16) string {
+	if value == nil || code != 0 {
+		return name
+	}
+	return name + "=" + *value
+}

@@ -1,5 +1,8 @@
-// Package kafka is the Kafka door: it speaks the Kafka protocol to clients
-// and asks a [Backend] for everything it answers.
+// Package kafka speaks the Kafka protocol to clients, and asks a [backend.Node] for all that it responds.
+//
+// Each API has a file that is named after its key. The file opens with the API's [declaration]: its versions, ACL
+// rule, audit record, route through a gateway and so on. CONTRIBUTING.md shows how to add one. The private tagged
+// fields of all APIs are in package client/tagged.
 //
 // # The wire
 //
@@ -29,7 +32,7 @@
 //     decodes it: kmsg believes array counts and tag counts, and a frame of
 //     20 bytes can cost it gigabytes or minutes.
 //  3. Requests are started in the order of arrival, each by its handler
-//     (apis.go, one file per API). Produce and Fetch do not wait in the
+//     (handler.go). Produce and Fetch do not wait in the
 //     reader: Produce hands its batches over and is answered when they are
 //     committed, Fetch parks in a goroutine of its own, and requests of consumer
 //     groups are queued for their coordinator (groups.go), which may keep a

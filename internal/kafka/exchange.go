@@ -25,7 +25,7 @@ type exchange struct {
 	size        int // of the request's frame
 	clientID    string
 	caller      *auth.Caller  // nil before the login
-	change      kmsg.Request  // for the audit log; nil if the API changes nothing
+	change      kmsg.Request  // for the audit log; nil unless it is an administrative change
 	throttle    time.Duration // for the response; written before the handler answers
 	started     time.Time     // at the request's first byte
 	client      *fair.Client
@@ -141,7 +141,7 @@ func (x *exchange) reply(resp kmsg.Response) {
 		r.SetThrottle(x.throttleMillis())
 	}
 	if x.change != nil && x.conn.srv.opts.Gate != nil {
-		x.audit(resp)
+		x.api.audit.record(x, x.change, resp)
 	}
 	if x.withholds(resp) {
 		x.conn.abort(errCannotKnow)

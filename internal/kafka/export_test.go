@@ -29,7 +29,7 @@ var allAPIs = sync.OnceValue(func() *apiTable {
 // APIs lists the server's APIs in order of key.
 func APIs() (all []API) {
 	for _, a := range allAPIs().rows {
-		all = append(all, API{a.name, a.key, a.min, a.max})
+		all = append(all, API{a.name, a.key, a.versions.min, a.versions.max})
 	}
 	return all
 }

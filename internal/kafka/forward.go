@@ -92,10 +92,6 @@ type Call struct {
 	x       *exchange
 }
 
-func (s *Server) forward(ctx context.Context, x *exchange, req kmsg.Request) {
-	x.conn.session.Start(ctx, &Call{Request: req, x: x})
-}
-
 // ClientID is that of the request's header.
 func (c *Call) ClientID() string { return c.x.clientID }
 

@@ -9,34 +9,41 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
+// decodedResponses returns the declarations that have a responseShape, by key.
+func decodedResponses() map[int16]*declaration {
+	all := make(map[int16]*declaration)
+	for _, d := range declarations {
+		if d.responseShape != nil {
+			all[d.handler.key] = d
+		}
+	}
+	return all
+}
+
 // Every answer's shape fits what kmsg encodes, and no prefix of it is taken.
 func TestAnswerShapesMatchCodec(t *testing.T) {
-	for key := range answerShapes {
-		most := kmsg.RequestForKey(key).MaxVersion()
-		if a := newAPITable(newRig(t, nil).srv).find(key); a != nil {
-			most = a.max
-		}
-		for v := range most + 1 {
+	for key, d := range decodedResponses() {
+		for v := range d.versions.max + 1 {
 			resp := kmsg.ResponseForKey(key)
 			fill(reflect.ValueOf(resp).Elem())
 			resp.SetVersion(v)
 			body := resp.AppendTo(nil)
-			w := walker{src: body, version: v, flexible: resp.IsFlexible(), most: maxAnswerElements}
-			if w.structure(answerShapes[key]); w.err != nil || len(w.src) != 0 {
+			w := walker{src: body, version: v, flexible: resp.IsFlexible(), most: maxResponseElements}
+			if w.structure(d.responseShape); w.err != nil || len(w.src) != 0 {
 				t.Errorf("%s version %d: %d bytes are left, %v", kmsg.NameForKey(key), v, len(w.src), w.err)
 				continue
 			}
 			for n := range body {
 				again := kmsg.ResponseForKey(key)
 				again.SetVersion(v)
-				if DecodeAnswer(again, body[:n:n]) == nil {
+				if DecodeResponse(again, body[:n:n]) == nil {
 					t.Errorf("%s version %d: %d of %d bytes are taken", kmsg.NameForKey(key), v, n, len(body))
 					break
 				}
 			}
 			again := kmsg.ResponseForKey(key)
 			again.SetVersion(v)
-			if err := DecodeAnswer(again, body); err != nil || !bytes.Equal(again.AppendTo(nil), body) {
+			if err := DecodeResponse(again, body); err != nil || !bytes.Equal(again.AppendTo(nil), body) {
 				t.Errorf("%s version %d: decoded it is another: %v", kmsg.NameForKey(key), v, err)
 			}
 		}
@@ -101,7 +108,7 @@ func TestReplyFetch(t *testing.T) {
 		released := 0
 		(&Call{x: x}).ReplyFetch(resp, func() { released++ })
 		body := bytes.Join(x.out.appendTo(nil), nil)
-		_, got, err := SplitAnswer(body[4:], x.flexible)
+		_, got, err := SplitResponse(body[4:], x.flexible)
 		if want := resp.AppendTo(nil); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("version %d: %v\n%x\n%x", v, err, got, want)
 		}
@@ -113,15 +120,15 @@ func TestReplyFetch(t *testing.T) {
 }
 
 // Whatever another node answers, decoding it ends, and says no or yes.
-func FuzzDecodeAnswer(f *testing.F) {
-	for key := range answerShapes {
+func FuzzDecodeResponse(f *testing.F) {
+	for key := range decodedResponses() {
 		resp := kmsg.ResponseForKey(key)
 		fill(reflect.ValueOf(resp).Elem())
 		resp.SetVersion(0)
 		f.Add(key, int16(0), resp.AppendTo(nil))
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, frame []byte) {
-		if _, known := answerShapes[key]; !known {
+		if _, known := decodedResponses()[key]; !known {
 			return
 		}
 		resp := kmsg.ResponseForKey(key)
@@ -129,9 +136,9 @@ func FuzzDecodeAnswer(f *testing.F) {
 			return
 		}
 		resp.SetVersion(version)
-		_, body, err := SplitAnswer(frame, resp.IsFlexible())
+		_, body, err := SplitResponse(frame, resp.IsFlexible())
 		if err == nil {
-			_ = DecodeAnswer(resp, body)
+			_ = DecodeResponse(resp, body)
 		}
 	})
 }

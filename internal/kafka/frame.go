@@ -238,7 +238,7 @@ func decode(a *api, version int16, flexible bool, body []byte) (kmsg.Request, er
 	if err := checkShape(a.shape, body, version, flexible); err != nil {
 		return nil, badFramef("%s version %d: %v", a.name, version, err)
 	}
-	req := a.newRequest()
+	req := kmsg.RequestForKey(a.key)
 	req.SetVersion(version)
 	if err := req.ReadFrom(body); err != nil {
 		return nil, badFramef("%s version %d: %v", a.name, version, err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // pipeServer is a server without sockets.
@@ -54,8 +55,8 @@ func serveBytes(s *Server, data []byte) {
 func FuzzConn(f *testing.F) {
 	s, _ := pipeServer(f)
 	for _, a := range s.apis.rows {
-		for v := a.min; v <= a.max; v++ {
-			req := a.newRequest()
+		for v := a.versions.min; v <= a.versions.max; v++ {
+			req := kmsg.RequestForKey(a.key)
 			f.Add(frameOf(req, v, 1))
 			fill(reflect.ValueOf(req).Elem())
 			f.Add(frameOf(req, v, 1))
@@ -86,8 +87,8 @@ func FuzzConn(f *testing.F) {
 func FuzzDecode(f *testing.F) {
 	s, _ := pipeServer(f)
 	for _, a := range s.apis.rows {
-		for v := a.min; v <= a.max; v++ {
-			req := a.newRequest()
+		for v := a.versions.min; v <= a.versions.max; v++ {
+			req := kmsg.RequestForKey(a.key)
 			fill(reflect.ValueOf(req).Elem())
 			req.SetVersion(v)
 			f.Add(a.key, v, req.AppendTo(nil), uint16(0), byte(0))
@@ -115,8 +116,8 @@ func FuzzDecode(f *testing.F) {
 func TestFalseCountsAreCheap(t *testing.T) {
 	s, _ := pipeServer(t)
 	for _, a := range s.apis.rows {
-		for v := a.min; v <= a.max; v++ {
-			req := a.newRequest()
+		for v := a.versions.min; v <= a.versions.max; v++ {
+			req := kmsg.RequestForKey(a.key)
 			fill(reflect.ValueOf(req).Elem())
 			whole := frameOf(req, v, 1)
 			var before, after runtime.MemStats

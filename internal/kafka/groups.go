@@ -7,11 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
+// groupClient describes the sender of a request to a group's coordinator.
 func (x *exchange) groupClient() backend.GroupClient {
+	if x.api.confirm == notForGroups {
+		panic("BUG: " + x.api.name + " reaches a coordinator, but is declared as notForGroups")
+	}
 	host, _, err := net.SplitHostPort(x.conn.remote)
 	if err != nil {
 		host = x.conn.remote
@@ -19,7 +22,12 @@ func (x *exchange) groupClient() backend.GroupClient {
 	if x.caller.Host.IsValid() { // behind a gateway it is the client's
 		host = x.caller.Host.String()
 	}
-	return backend.GroupClient{ID: x.clientID, Host: "/" + host, Creator: x.creator()}
+	return backend.GroupClient{
+		ID:      x.clientID,
+		Host:    "/" + host,
+		Creator: x.creator(),
+		Confirm: x.api.confirm == confirmLeader,
+	}
 }
 
 // coordinate replies to a request about one consumer group with its coordinator's response.
@@ -27,7 +35,7 @@ func (s *controlServer) coordinate(x *exchange, name string, req kmsg.Request) {
 	kept := withoutPayload(req)
 	s.coordinateWith(x, name, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			resp = groupRefusal(kept, err)
+			resp = x.refusal(kept, err)
 		}
 		x.reply(resp)
 	})
@@ -45,8 +53,9 @@ func withoutPayload(req kmsg.Request) kmsg.Request {
 	return req
 }
 
-func groupRefusal(req kmsg.Request, err error) kmsg.Response {
-	return group.Refuse(req, &kerr.Error{Code: codeOf(err)})
+// refusal returns the response to a request that fails as a whole.
+func (x *exchange) refusal(req kmsg.Request, err error) kmsg.Response {
+	return x.api.refusal.build(req, &kerr.Error{Code: codeOf(err)})
 }
 
 // coordinateWith authorizes a request for a group, hands it to the coordinator, and counts its errors.

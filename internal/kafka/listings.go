@@ -23,7 +23,8 @@ func (x *exchange) beginListing(ctx context.Context) (end func(), _ error) {
 // because responses take twice their memory already, and its owner gets none of the reserve. Clients then ask again.
 func (x *exchange) overflows(size int) bool {
 	s := x.conn.srv
-	if size <= maxPooled || !x.api.grouped || s.backend == nil {
+	fromCoordinators := x.api.confirm != notForGroups || x.api.listsAll
+	if size <= maxPooled || !fromCoordinators || s.backend == nil {
 		return false
 	}
 	return s.responses.Stats().Used > 2*s.responses.Size() && !x.memory.Try(int64(size))

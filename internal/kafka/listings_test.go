@@ -7,15 +7,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // longListing is a backend whose list of groups takes 2 MB.
 type longListing struct{ *memBackend }
 
-func (longListing) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
-	done(slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 20_000)}}, 100), clientutil.Coverage{}, nil)
+func (longListing) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error)) {
+	done(slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 20_000)}}, 100), tagged.Coverage{}, nil)
 }
 
 func TestLargeListingsDoNotPileUp(t *testing.T) {

@@ -6,15 +6,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
 
 // overlongGroup is a backend with a name that no response can hold.
 type overlongGroup struct{ *memBackend }
 
-func (overlongGroup) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
-	done([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", MaxString+1)}}, clientutil.Coverage{}, nil)
+func (overlongGroup) ListGroups(_ backend.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error)) {
+	done([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", MaxString+1)}}, tagged.Coverage{}, nil)
 }
 
 func TestNamesAreNeverShortened(t *testing.T) {

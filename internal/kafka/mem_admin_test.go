@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
@@ -152,7 +152,7 @@ func (b *memBackend) CreatePartitions(_ context.Context, specs []backend.CreateP
 	return errs
 }
 
-func (b *memBackend) MirrorHold(string) (h clientutil.MirrorHold) { return h }
+func (b *memBackend) MirrorHold(string) (h tagged.MirrorHold) { return h }
 
 func (b *memBackend) DescribeConfigs(r backend.ConfigResource) (entries []config.Entry, err error) {
 	b.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 )
@@ -66,7 +66,7 @@ func (g *memGroups) Coordinate(name string, c backend.GroupClient, req kmsg.Requ
 		done(nil, err)
 		return
 	}
-	replies := g.settleLocked(g.m.Handle(g.now, memDone(done), group.Client(c), req))
+	replies := g.settleLocked(g.m.Handle(g.now, memDone(done), group.Client{ID: c.ID, Host: c.Host, Creator: c.Creator}, req))
 	g.mu.Unlock()
 	for _, r := range replies {
 		r.Ref.(memDone)(r.Resp, nil)
@@ -94,13 +94,13 @@ func (g *memGroups) pass(d time.Duration) {
 	}
 }
 
-func (g *memGroups) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error)) {
+func (g *memGroups) ListGroups(c backend.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error)) {
 	g.Coordinate("", c, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			done(nil, clientutil.Coverage{}, err)
+			done(nil, tagged.Coverage{}, err)
 			return
 		}
-		done(resp.(*kmsg.ListGroupsResponse).Groups, clientutil.Coverage{}, nil)
+		done(resp.(*kmsg.ListGroupsResponse).Groups, tagged.Coverage{}, nil)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/record"
 )
@@ -464,7 +464,7 @@ func (p *memPartition) Tiers() backend.Tiers {
 	return backend.Tiers{Tiered: p.cold != nil, LocalStart: p.start, RemoteEnd: p.start}
 }
 
-func (*memPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }
+func (*memPartition) DescribeTiers() *tagged.PartitionTiers { return nil }
 
 func (*memPartition) Mirrored() bool { return false }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -77,7 +78,7 @@ func TestConnectionsPerHost(t *testing.T) {
 	r.dial().closed() // without a request
 
 	forwarded := &kmsg.ApiVersionsRequest{ClientSoftwareName: "app", ClientSoftwareVersion: "1"}
-	forwarded.UnknownTags.Set(TagClientHost, []byte("192.0.2.7"))
+	tagged.ClientHost.Set(forwarded, netip.MustParseAddr("192.0.2.7"))
 	link := r.dial()
 	link.sendFrom("behind", forwarded, 3)
 	link.frame()

@@ -1,20 +1,15 @@
 package kafka
 
 import (
-	"net/netip"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
 // A connection belongs to a client in Options.Clients: at first by its address, and then by its login and
 // the client id of its last request.
-
-// TagClientHost is a tagged field of an ApiVersions request, in which a gateway names its client's address as
-// text. A server without logins believes it for sharing and listing, and for nothing else.
-const TagClientHost = 0x7262
 
 // software is what a client has said about itself in ApiVersions.
 type software struct{ name, version string }
@@ -97,13 +92,8 @@ func (c *conn) introduce(req *kmsg.ApiVersionsRequest) {
 	if c.srv.opts.Authenticator != nil || c.srv.opts.Forward != nil {
 		return
 	}
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag != TagClientHost {
-			return
-		}
-		if host, err := netip.ParseAddr(string(value)); err == nil {
-			c.behindGateway = host.Unmap().WithZone("")
-			c.rejoin()
-		}
-	})
+	if host, ok := tagged.ClientHost.Get(req); ok {
+		c.behindGateway = host.Unmap().WithZone("")
+		c.rejoin()
+	}
 }

@@ -59,7 +59,7 @@ func (c *conn) nextHead(ctx context.Context, r *frameReader) (h requestHead, err
 		return h, badFramef("request with unknown API key %d (ApiVersions lists those that this node has)", key)
 	}
 	if !a.supports(version) && a.key != apiVersionsKey {
-		return h, badFramef("%s version %d is not supported, only %d to %d", a.name, version, a.min, a.max)
+		return h, badFramef("%s version %d is not supported, only %d to %d", a.name, version, a.versions.min, a.versions.max)
 	}
 	if err := c.admit(ctx, a, size); err != nil {
 		return h, err
@@ -159,7 +159,7 @@ func (c *conn) start(ctx context.Context, x *exchange, req kmsg.Request, t *turn
 	} else {
 		x.lease.enter(leaseWaiting)
 	}
-	if req != nil && administrative(x.api, req) {
+	if req != nil && x.api.audit.isChange(req) {
 		x.change = req
 	}
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
@@ -171,7 +171,7 @@ func (c *conn) start(ctx context.Context, x *exchange, req kmsg.Request, t *turn
 	case req == nil:
 		replyUnsupportedApiVersions(x)
 	case t == nil:
-		x.api.handle(ctx, x, req)
+		x.handle(ctx, req)
 	default:
 		x.handleMetered(ctx, req)
 	}

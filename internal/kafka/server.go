@@ -113,7 +113,7 @@ func New(opts Options) (*Server, error) {
 	if err := m.registered.Register(opts.Registerer, append(s.memoryMetrics(), s.newShareMetrics()...)...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
-	s.apis = newAPITable(s)
+	s.apis = newAPITable(&s.services)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }

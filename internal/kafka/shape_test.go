@@ -54,8 +54,8 @@ func fill(v reflect.Value) {
 func TestShapesMatchCodec(t *testing.T) {
 	r := newRig(t, nil)
 	for _, a := range r.srv.apis.rows {
-		for v := a.min; v <= a.max; v++ {
-			req := a.newRequest()
+		for v := a.versions.min; v <= a.versions.max; v++ {
+			req := kmsg.RequestForKey(a.key)
 			fill(reflect.ValueOf(req).Elem())
 			req.SetVersion(v)
 			if a.flexible(v) != req.IsFlexible() {

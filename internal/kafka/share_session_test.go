@@ -255,3 +255,7 @@ func FuzzShareSession(f *testing.F) {
 		}
 	})
 }
+
+func inShareSession(key int16) bool {
+	return kmsg.Key(key) == kmsg.ShareFetch || kmsg.Key(key) == kmsg.ShareAcknowledge
+}

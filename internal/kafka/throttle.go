@@ -42,7 +42,7 @@ func (x *exchange) handleMetered(ctx context.Context, req kmsg.Request) {
 		x.tell(x.account(auth.ProducerByteRate).NextTurn(float64(x.size)))
 	}
 	began := x.conn.srv.now()
-	x.api.handle(ctx, x, req)
+	x.handle(ctx, req)
 	work.Charge(100 * x.conn.srv.now().Sub(began).Seconds())
 }
 

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -30,20 +29,9 @@ type turn struct {
 	probed bool          // the first byte of the response has been sent
 }
 
-// bytesQuota returns the quota for the bytes of an API, or "" if its requests never wait.
-func bytesQuota(key int16) string {
-	switch kmsg.Key(key) {
-	case kmsg.Produce:
-		return auth.ProducerByteRate
-	case kmsg.Fetch, kmsg.ShareFetch:
-		return auth.ConsumerByteRate
-	}
-	return ""
-}
-
 // awaitTurn returns when a request may be read. The turn is nil if no quota applies.
 func (c *conn) awaitTurn(h *requestHead) (*turn, error) {
-	name := bytesQuota(h.api.key)
+	name := h.api.byteQuota
 	if name == "" {
 		return nil, nil
 	}

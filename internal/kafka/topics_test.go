@@ -142,14 +142,14 @@ func (leaderless) AwaitLeaders(ctx context.Context, _ []string) { <-ctx.Done() }
 // is answered sooner.
 func TestLostLeadersAreAwaitedShortly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{backend: leaderless{topics: map[string]backend.TopicInfo{
+		s := &controlServer{services: &services{backend: leaderless{topics: map[string]backend.TopicInfo{
 			"new":  {Partitions: []backend.PartitionInfo{{Leader: -1, Epoch: -1, Unled: true}}},
 			"lost": {Partitions: []backend.PartitionInfo{{Leader: -1, Epoch: -1}}},
-		}}}
+		}}}}
 		s.opts.Limits.LeaderWait, s.opts.Limits.MetadataWait = time.Second, time.Minute
 		for topic, want := range map[string]time.Duration{"new": time.Minute, "lost": time.Second} {
 			start := time.Now()
-			s.control.awaitNamed(t.Context(), []string{topic})
+			s.awaitNamed(t.Context(), []string{topic})
 			if got := time.Since(start); got != want {
 				t.Errorf("topic %s: waited %v, want %v", topic, got, want)
 			}

@@ -1,12 +1,10 @@
 package kafka
 
 import (
-	"context"
 	"errors"
 	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
@@ -37,33 +35,31 @@ func (x *exchange) hasTransactions() error {
 	return backend.Errorf(code, "transactions need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
 }
 
-// txnVersions are the first versions of an API that have something; never is for what none has.
-type txnVersions struct{ fenced, abortable, v2 int16 }
-
-const never = 1<<15 - 1
-
-var txnVersionsOf = map[kmsg.Key]txnVersions{
-	kmsg.Produce:            {fenced: never, abortable: 11, v2: 12},
-	kmsg.InitProducerID:     {fenced: 4, abortable: 5, v2: never},
-	kmsg.AddPartitionsToTxn: {fenced: 2, abortable: 5, v2: never},
-	kmsg.AddOffsetsToTxn:    {fenced: 2, abortable: 4, v2: never},
-	kmsg.EndTxn:             {fenced: 2, abortable: 4, v2: 5},
-	kmsg.TxnOffsetCommit:    {fenced: never, abortable: 4, v2: 5},
+// txnVersions are the first versions of an API that have a feature of transactions, or never.
+type txnVersions struct {
+	fenced    int16 // the code PRODUCER_FENCED
+	abortable int16 // the code TRANSACTION_ABORTABLE
+	v2        int16 // version 2 of the protocol (KIP-890)
 }
 
 func (x *exchange) transactor(id string, producer int64, epoch int16) backend.Transactor {
 	return backend.Transactor{
-		ID: id, Producer: txn.Producer{ID: producer, Epoch: epoch},
-		V2: x.version >= txnVersionsOf[kmsg.Key(x.api.key)].v2, Connection: x.conn.serial,
+		ID:         id,
+		Producer:   txn.Producer{ID: producer, Epoch: epoch},
+		V2:         x.version >= x.api.txn.v2,
+		Connection: x.conn.serial,
 	}
 }
 
 // txnCode replaces a code that the request's version does not have.
 func (x *exchange) txnCode(code int16) int16 {
+	since := x.api.txn
 	switch {
-	case code == kerr.ProducerFenced.Code && x.version < txnVersionsOf[kmsg.Key(x.api.key)].fenced:
+	case since == nil: // an administrator's request
+		return code
+	case code == kerr.ProducerFenced.Code && x.version < since.fenced:
 		return kerr.InvalidProducerEpoch.Code
-	case code == kerr.TransactionAbortable.Code && x.version < txnVersionsOf[kmsg.Key(x.api.key)].abortable:
+	case code == kerr.TransactionAbortable.Code && x.version < since.abortable:
 		return kerr.InvalidTxnState.Code
 	}
 	return code
@@ -75,25 +71,6 @@ func (x *exchange) txnFailed(id string, err error) int16 {
 		x.conn.srv.partitionFailed(x, id, err)
 	}
 	return x.txnCode(codeOf(err))
-}
-
-// blocking turns a function that waits for commits into a handler that does not wait in the
-// reader. A nil response leaves the request unanswered.
-func blocking[Q kmsg.Request, T any, P interface {
-	*T
-	kmsg.Response
-}](f func(ctx context.Context, x *exchange, req Q) P) func(context.Context, *exchange, Q) {
-	return func(ctx context.Context, x *exchange, req Q) {
-		x.conn.wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, x.conn.srv.opts.Limits.ProduceTimeout)
-			defer cancel()
-			if resp := f(ctx, x, req); resp != nil {
-				x.reply(resp)
-			} else {
-				x.silence()
-			}
-		})
-	}
 }
 
 // txnPartition finds a partition by its topic's name.

@@ -9,8 +9,10 @@ import (
 )
 
 func init() {
-	for _, a := range absentAPIs() {
-		versionCases[a.key] = refusedCase(a.key, kerr.UnsupportedVersion)
+	for _, d := range declarations {
+		if d.area == alwaysRefusedArea {
+			versionCases[d.handler.key] = refusedCase(d.handler.key, kerr.UnsupportedVersion)
+		}
 	}
 	for key := kmsg.CreateDelegationToken; key <= kmsg.DescribeDelegationToken; key++ {
 		versionCases[key.Int16()] = refusedCase(key.Int16(), kerr.DelegationTokenRequestNotAllowed)

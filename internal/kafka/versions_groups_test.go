@@ -338,7 +338,7 @@ func TestNotCoordinator(t *testing.T) {
 	}
 	for key, c := range groupCases {
 		a := newRig(t, nil).srv.apis.find(key)
-		for v := a.min; v <= a.max; v++ {
+		for v := a.versions.min; v <= a.versions.max; v++ {
 			r := newRig(t, nil)
 			r.back.mustCreate("t", 3)
 			r.back.mustCreate("s", 1)

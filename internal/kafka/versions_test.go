@@ -339,7 +339,7 @@ func TestEveryVersion(t *testing.T) {
 			t.Errorf("%s is advertised and not tested", a.name)
 			continue
 		}
-		for v := a.min; v <= a.max; v++ {
+		for v := a.versions.min; v <= a.versions.max; v++ {
 			t.Run(fmt.Sprint(a.name, " v", v), func(t *testing.T) {
 				t.Parallel()
 				var change func(*Options)

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
@@ -47,13 +47,13 @@ func (fencing) CommitInTransaction(_ context.Context, _ backend.Transactor, _ ba
 	done(nil, kerr.TransactionAbortable)
 }
 
-func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (found []txn.Summary, _ clientutil.Coverage, _ error) {
+func (fencing) ListTransactions(_ context.Context, match func(txn.State) bool) (found []txn.Summary, _ tagged.Coverage, _ error) {
 	for id, s := range map[string]txn.State{"tx": ongoing, "txt": ongoing, "idle": {Phase: txn.Empty}} {
 		if match(s) {
 			found = append(found, txn.Summary{ID: id, ProducerID: s.Producer.ID, Phase: s.Phase})
 		}
 	}
-	return found, clientutil.Coverage{}, nil
+	return found, tagged.Coverage{}, nil
 }
 
 // since is a code from a version on, and another before it.

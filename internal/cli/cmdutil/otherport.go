@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
@@ -47,11 +48,9 @@ func httpOfBroker(cmd *cobra.Command, broker string) ([]string, error) {
 		return nil, unreachable(ctx, broker, err)
 	}
 	told := ports[httpPort].standard
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == kafka.TagHTTPAddress {
-			told = string(value)
-		}
-	})
+	if address, ok := tagged.HTTPAddress.Get(resp); ok {
+		told = address
+	}
 	// The advertised name may be one that only the nodes resolve.
 	return slices.Compact([]string{reachable(told, hostOf(broker)), withHost(told, hostOf(broker))}), nil
 }

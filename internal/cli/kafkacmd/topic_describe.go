@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
@@ -70,7 +71,7 @@ type partitionInfo struct {
 	Start     *int64  `json:"start"`
 	End       *int64  `json:"end"`
 
-	Tiers *clientutil.PartitionTiers `json:"tiers,omitempty"`
+	Tiers *tagged.PartitionTiers `json:"tiers,omitempty"`
 }
 
 func newTopicDescribe() *cobra.Command {
@@ -150,7 +151,7 @@ func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name st
 	}
 	offsetsCtx, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
-	var tiers map[int32]*clientutil.PartitionTiers
+	var tiers map[int32]*tagged.PartitionTiers
 	var asking sync.WaitGroup
 	asking.Go(func() { d.Tiers, tiers, d.Mirrored = clientutil.DescribeStorage(offsetsCtx, client, t) })
 	// An error is one of some partitions: their offsets stay unknown.
@@ -243,7 +244,7 @@ func (d *topicDescription) table(w io.Writer) {
 	}
 }
 
-func uploadLagText(t clientutil.TierSizes) string {
+func uploadLagText(t tagged.TierSizes) string {
 	if t.LagBytes == 0 {
 		return "none"
 	}

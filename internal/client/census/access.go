@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -113,10 +114,10 @@ func (o Openness) Explain() (all []string) {
 
 func (c *Census) readStanding(ctx context.Context, client *kgo.Client) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	clientutil.AskForStanding(req)
+	tagged.WantStanding.Mark(req)
 	resp, err := req.RequestWith(ctx, client)
 	if err == nil {
-		c.standing = clientutil.StandingOf(resp)
+		c.standing, _ = tagged.Standing.Get(resp)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -52,7 +53,9 @@ func (r ConfigResource) Alteration(values map[string]*string, authors map[string
 		if c.Value == nil {
 			change.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
-		SetAuthor(&change.UnknownTags, authors[c.Name])
+		if author := authors[c.Name]; author != "" {
+			tagged.KeptAuthor.Set(&change, author)
+		}
 		resource.Configs = append(resource.Configs, change)
 	}
 	return resource

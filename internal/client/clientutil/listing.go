@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 )
 
 const (
@@ -37,10 +38,9 @@ func listGroups(ctx context.Context, client *kgo.Client, req *kmsg.ListGroupsReq
 }
 
 func askForGroups(ctx context.Context, client *kgo.Client, req *kmsg.ListGroupsRequest) ([]kgo.ResponseShard, error) {
-	AskForCoverage(&req.UnknownTags)
+	tagged.WantGroupCoverage.Mark(req)
 	return listWhole(ctx, client, req, func(resp kmsg.Response, tally *Tally) {
-		r := resp.(*kmsg.ListGroupsResponse)
-		tally.Add(r.ErrorCode, &r.UnknownTags)
+		tally.AddGroups(resp.(*kmsg.ListGroupsResponse))
 	})
 }
 
@@ -59,10 +59,9 @@ func listTransactionalIDs(ctx context.Context, client *kgo.Client, producers []i
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = producers
 	req.StateFilters = states
-	AskForCoverage(&req.UnknownTags)
+	tagged.WantTransactionCoverage.Mark(req)
 	shards, err := listWhole(ctx, client, req, func(resp kmsg.Response, tally *Tally) {
-		r := resp.(*kmsg.ListTransactionsResponse)
-		tally.Add(r.ErrorCode, &r.UnknownTags)
+		tally.AddTransactions(resp.(*kmsg.ListTransactionsResponse))
 	})
 	ids := make(map[string]bool)
 	for _, shard := range shards {

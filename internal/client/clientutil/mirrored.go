@@ -5,18 +5,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// tagMirrored is a tagged field of a mirrored or sealed partition, in the response to a request with tagTiers.
-// It says why writes are refused; earlier releases leave it empty. Unlike MirroredMessage, it needs no Read permission.
-const tagMirrored = 10001
-
-// MarkMirrored says in a response that the partition is mirrored or sealed.
-func MarkMirrored(p *kmsg.ListOffsetsResponseTopicPartition, why string) {
-	p.UnknownTags.Set(tagMirrored, []byte(why))
-}
 
 // sealedPhrase is in the result of WhyReadOnly for a sealed partition. Its text is part of the protocol.
 const sealedPhrase = "is sealed for a switch"
@@ -35,14 +27,14 @@ func WhyReadOnly(ctx context.Context, client kmsg.Requestor, topic string, parti
 		return "", cmp.Or(err, errNoAnswer)
 	}
 	p := &resp.Topics[0].Partitions[0]
-	if why, found := tagValue(&p.UnknownTags, tagMirrored); found {
-		return cmp.Or(string(why), "the topic is mirrored from another cluster; see raftsman mirror status"), nil
+	if why, found := tagged.ReadOnly.Get(p); found {
+		return cmp.Or(why, "the topic is mirrored from another cluster; see raftsman mirror status"), nil
 	}
 	return "", Code(p.ErrorCode, nil)
 }
 
 func markedMirrored(p kmsg.ListOffsetsResponseTopicPartition) bool {
-	return hasTag(&p.UnknownTags, tagMirrored)
+	return tagged.ReadOnly.In(&p)
 }
 
 // MirroredMessage is the message that DescribeProducers has, without an error code, for a mirrored

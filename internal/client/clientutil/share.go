@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
@@ -74,7 +75,9 @@ func SetShareOffsets(ctx context.Context, client *kgo.Client, group string, offs
 		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
 		for index, o := range partitions {
 			p := kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: index, StartOffset: o.At}
-			SetFinished(&p.UnknownTags, share.Finished(o.Metadata))
+			if o.Metadata != "" {
+				tagged.RestoredFinished.Set(&p, share.Finished(o.Metadata))
+			}
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)
@@ -157,8 +160,13 @@ func GroupConfigs(ctx context.Context, client kmsg.Requestor, names []string) ma
 				if c.Value == nil {
 					continue
 				}
-				if g.Effective[c.Name] = *c.Value; c.Source == kmsg.ConfigSourceGroupConfig {
-					g.Own[c.Name], g.Authors = *c.Value, AddAuthor(g.Authors, c.Name, &c.UnknownTags)
+				g.Effective[c.Name] = *c.Value
+				if c.Source != kmsg.ConfigSourceGroupConfig {
+					continue
+				}
+				g.Own[c.Name] = *c.Value
+				if author, ok := tagged.DescribedAuthor.Get(&c); ok {
+					g.Authors = AddAuthor(g.Authors, c.Name, author)
 				}
 			}
 			all[r.ResourceName] = g

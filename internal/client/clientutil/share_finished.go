@@ -6,43 +6,12 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/model/share"
 )
-
-// tagFinished is a tagged field with a partition's share.Finished, in DescribeShareGroupOffsets responses and
-// AlterShareGroupOffsets requests. An empty one in a group of a DescribeShareGroupOffsets request asks for it.
-const tagFinished = 10003
-
-// tagReopens is an empty field beside tagFinished in a response.
-const tagReopens = 10013
-
-// SetReopens adds a partition to GroupOffsets.Reopens.
-func SetReopens(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) {
-	p.UnknownTags.Set(tagReopens, nil)
-}
-
-// AsksFinished reports whether a request is one of ShareProgress.
-func AsksFinished(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
-	return hasTag(&g.UnknownTags, tagFinished)
-}
-
-// SetFinished adds a known set to a partition's tags.
-func SetFinished(tags *kmsg.Tags, f share.Finished) {
-	if f != "" {
-		tags.Set(tagFinished, []byte(f))
-	}
-}
-
-// FinishedOf returns the value of SetFinished.
-func FinishedOf(tags *kmsg.Tags) share.Finished {
-	value, _ := tagValue(tags, tagFinished)
-	return share.Finished(value)
-}
 
 // ShareProgress is ShareOffsets for a copy of the groups. The Metadata of each offset is a share.Finished, which
 // SetShareOffsets takes. Kafka and earlier releases leave it unknown.
@@ -53,7 +22,7 @@ func ShareProgress(ctx context.Context, client *kgo.Client, names []string) map[
 		req := kmsg.DescribeShareGroupOffsetsRequest{Groups: make([]kmsg.DescribeShareGroupOffsetsRequestGroup, len(some))}
 		for i, name := range some {
 			req.Groups[i].GroupID = name
-			req.Groups[i].UnknownTags.Set(tagFinished, nil)
+			tagged.WantFinished.Mark(&req.Groups[i])
 		}
 		var failed error
 		for _, shard := range client.RequestSharded(ctx, &req) {
@@ -83,9 +52,11 @@ func progressOf(g kmsg.DescribeShareGroupOffsetsResponseGroup) GroupOffsets {
 		for _, p := range t.Partitions {
 			o := kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: -1, LeaderEpoch: -1}
 			if p.ErrorCode == 0 {
-				o.At, o.Metadata = p.StartOffset, string(FinishedOf(&p.UnknownTags))
+				finished, _ := tagged.Finished.Get(&p)
+				o.At = p.StartOffset
+				o.Metadata = string(finished)
 			}
-			if hasTag(&p.UnknownTags, tagReopens) {
+			if tagged.Reopens.In(&p) {
 				all.Reopens.Add(t.Topic, p.Partition)
 			}
 			all.At.Add(kadm.OffsetResponse{Offset: o, Err: kerr.ErrorForCode(p.ErrorCode)})

@@ -2,38 +2,21 @@ package clientutil
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
-
-// tagShareReport is a tagged field of DescribeShareGroupOffsets. It is empty in a request's group. Each
-// partition of the response then has a share.Report as JSON, unless its leader or the coordinator is too old.
-const tagShareReport = 10001
-
-// WantsShareReports reports whether a request asks for the leaders' reports, which cost them a read.
-func WantsShareReports(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
-	return hasTag(&g.UnknownTags, tagShareReport)
-}
-
-// SetShareReport puts a report into a response, unless it is nil.
-func SetShareReport(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, r *share.Report) {
-	if r != nil {
-		b, _ := json.Marshal(r) // it has only numbers
-		p.UnknownTags.Set(tagShareReport, b)
-	}
-}
 
 // AddShareReports sets Queue in the ordered positions of a share group. It stays nil where no report
 // arrives. Leaders that have just failed to respond are not asked again.
 func AddShareReports(ctx context.Context, client kmsg.Requestor, group string, positions []Position) {
 	asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group}
-	asked.UnknownTags.Set(tagShareReport, nil)
+	tagged.WantShareReport.Mark(&asked)
 	for _, p := range positions {
 		if !p.share || p.Committed == nil && !p.unstarted {
 			continue
@@ -55,7 +38,7 @@ func AddShareReports(ctx context.Context, client kmsg.Requestor, group string, p
 		for _, p := range t.Partitions {
 			i, found := slices.BinarySearchFunc(positions, Position{Topic: t.Topic, Partition: p.Partition}, Position.compare)
 			if found {
-				positions[i].Queue = reportOf(&p)
+				positions[i].Queue, _ = tagged.ShareReport.Get(&p)
 			}
 		}
 	}
@@ -82,7 +65,7 @@ func (patientDescribe) SetTimeout(int32) {}
 // A partition without a leader delays the response by seconds, and fails alone.
 func ShareReports(ctx context.Context, client *kgo.Client, group string, topics map[string][]int32) ([]ShareReport, error) {
 	asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group}
-	asked.UnknownTags.Set(tagShareReport, nil)
+	tagged.WantShareReport.Mark(&asked)
 	for topic, partitions := range topics {
 		asked.Topics = append(asked.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: topic, Partitions: partitions})
 	}
@@ -105,7 +88,8 @@ func ShareReports(ctx context.Context, client *kgo.Client, group string, topics 
 		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				one := ShareReport{Topic: t.Topic, Partition: p.Partition, Report: reportOf(&p), Err: Code(p.ErrorCode, p.ErrorMessage)}
+				report, _ := tagged.ShareReport.Get(&p)
+				one := ShareReport{Topic: t.Topic, Partition: p.Partition, Report: report, Err: Code(p.ErrorCode, p.ErrorMessage)}
 				if one.Report != nil || one.Err != nil || p.StartOffset >= 0 {
 					all = append(all, one)
 				}
@@ -113,16 +97,6 @@ func ShareReports(ctx context.Context, client *kgo.Client, group string, topics 
 		}
 	}
 	return all, nil
-}
-
-// reportOf returns the value of SetShareReport.
-func reportOf(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) *share.Report {
-	encoded, _ := tagValue(&p.UnknownTags, tagShareReport)
-	report := new(share.Report)
-	if json.Unmarshal(encoded, report) != nil {
-		return nil
-	}
-	return report
 }
 
 // QueueTotals add up the reports of a share group's partitions.

@@ -3,6 +3,7 @@ package clientutil
 import (
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,24 +13,13 @@ func TestSumTiers(t *testing.T) {
 	if sum, each := sumTiers(answers, 4); sum != nil || each != nil {
 		t.Errorf("an untiered topic has %v and %v", sum, each)
 	}
-	first := PartitionTiers{5, 6, TierSizes{1, 2, 3, 90}}
-	first.AddTo(&answers[0])
-	PartitionTiers{7, 8, TierSizes{10, 20, 30, 40}}.AddTo(&answers[1])
-	if sum, each := sumTiers(answers, 4); *sum != (TopicTiers{TierSizes{11, 22, 33, 90}, 2}) || len(each) != 2 || *each[0] != first {
+	sizes := func(n, seconds int64) tagged.TierSizes {
+		return tagged.TierSizes{LocalBytes: n, RemoteBytes: 2 * n, LagBytes: 3 * n, LagSeconds: seconds}
+	}
+	first := tagged.PartitionTiers{LocalStart: 5, RemoteEnd: 6, TierSizes: sizes(1, 90)}
+	tagged.Tiers.Set(&answers[0], first)
+	tagged.Tiers.Set(&answers[1], tagged.PartitionTiers{LocalStart: 7, RemoteEnd: 8, TierSizes: sizes(10, 40)})
+	if sum, each := sumTiers(answers, 4); *sum != (TopicTiers{sizes(11, 90), 2}) || len(each) != 2 || *each[0] != first {
 		t.Errorf("got %v and %v", sum, each)
 	}
-}
-
-func FuzzTiersOf(f *testing.F) {
-	const size = 48
-	for _, n := range []int{0, size - 1, size, size + 8} {
-		f.Add(make([]byte, n))
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var p kmsg.ListOffsetsResponseTopicPartition
-		p.UnknownTags.Set(tagTiers, b)
-		if got := tiersOf(&p); (got != nil) != (len(b) >= size) {
-			t.Errorf("%d bytes give %v", len(b), got)
-		}
-	})
 }

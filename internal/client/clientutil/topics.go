@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -62,25 +63,15 @@ func (t Topics) Delete(ctx context.Context, name string, id [16]byte) error {
 	return Code(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
-// tagPreview is a tagged field of DeleteTopics, with a topic's name. The request lists no topics, so a broker
-// that ignores the field deletes nothing.
-const tagPreview = 10005
-
 // CheckDelete returns the error that Delete would. It deletes nothing.
 func (t Topics) CheckDelete(ctx context.Context, name string) error {
 	req := kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: t.millis()}
-	req.UnknownTags.Set(tagPreview, []byte(name))
+	tagged.PreviewDeletion.Set(&req, name)
 	resp, err := req.RequestWith(ctx, t.Client)
 	if err != nil || len(resp.Topics) != 1 {
 		return cmp.Or(err, errors.New("the broker cannot preview a deletion"))
 	}
 	return Code(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-}
-
-// PreviewedTopic returns the topic of a request from CheckDelete.
-func PreviewedTopic(req *kmsg.DeleteTopicsRequest) (name string, ok bool) {
-	value, ok := tagValue(&req.UnknownTags, tagPreview)
-	return string(value), ok && len(req.Topics)+len(req.TopicNames) == 0
 }
 
 func (t Topics) millis() int32 { return int32(t.Timeout.Milliseconds()) }

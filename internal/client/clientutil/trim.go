@@ -5,25 +5,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// tagTrimMessage is a tagged field of a partition in DeleteRecords. It is empty in a request, and has the
-// message of an error in the response.
-const tagTrimMessage = 10005
-
-// ExplainTrim adds an error's message to a response, if the request asks for it.
-func ExplainTrim(req *kmsg.DeleteRecordsRequestTopicPartition, resp *kmsg.DeleteRecordsResponseTopicPartition, message string) {
-	if hasTag(&req.UnknownTags, tagTrimMessage) {
-		resp.UnknownTags.Set(tagTrimMessage, []byte(message))
-	}
-}
-
-// PreviewsTrim reports whether a request is like those of CheckTrim.
-func PreviewsTrim(req *kmsg.DeleteRecordsRequestTopicPartition) bool {
-	return req.Offset == 0 && hasTag(&req.UnknownTags, tagTrimMessage)
-}
 
 // Trim deletes the records before some offsets, by partition, and returns the new log starts. The offset -1
 // is the high watermark. After an error, some records may be deleted.
@@ -31,7 +16,7 @@ func (t Topics) Trim(ctx context.Context, topic string, before map[int32]int64) 
 	asked := kmsg.DeleteRecordsRequestTopic{Topic: topic}
 	for index, offset := range before {
 		p := kmsg.DeleteRecordsRequestTopicPartition{Partition: index, Offset: offset}
-		p.UnknownTags.Set(tagTrimMessage, nil)
+		tagged.WantTrimMessage.Mark(&p)
 		asked.Partitions = append(asked.Partitions, p)
 	}
 	req := kmsg.DeleteRecordsRequest{TimeoutMillis: t.millis(), Topics: []kmsg.DeleteRecordsRequestTopic{asked}}
@@ -64,6 +49,6 @@ func trimError(p *kmsg.DeleteRecordsResponseTopicPartition) error {
 	if err == nil {
 		return nil
 	}
-	message, _ := tagValue(&p.UnknownTags, tagTrimMessage)
-	return fmt.Errorf("partition %d: %w", p.Partition, Explain(err, string(message)))
+	message, _ := tagged.TrimMessage.Get(p)
+	return fmt.Errorf("partition %d: %w", p.Partition, Explain(err, message))
 }

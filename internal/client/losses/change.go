@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -47,7 +48,7 @@ func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error
 func (c Change) request(ctx context.Context, client kmsg.Requestor, validateOnly bool) (Verdict, error) {
 	accepted := c.AcceptLoss || validateOnly
 	change := c.Of.Alteration(c.Values, nil)
-	Ask(&change, accepted)
+	tagged.WantVerdict.Set(&change, accepted)
 	result, err := clientutil.SendAlteration(ctx, client, change, validateOnly)
 	verdict, checked := VerdictOf(&result)
 	if refusal := verdict.Check(accepted); refusal != nil && errors.Is(err, kerr.PolicyViolation) {

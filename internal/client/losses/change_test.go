@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
@@ -62,7 +63,7 @@ func FuzzVerdict(f *testing.F) {
 	f.Add([]byte(`{"losses":[{"kind":"records","of":"topic","name":"t","deletes":true,"records":4}]}`))
 	f.Fuzz(func(t *testing.T, encoded []byte) {
 		var result kmsg.IncrementalAlterConfigsResponseResource
-		result.UnknownTags.Set(tagVerdict, encoded)
+		tagged.Verdict.Set(&result, encoded)
 		first, _ := VerdictOf(&result)
 		first.AddTo(&result)
 		second, found := VerdictOf(&result)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
 
@@ -28,8 +28,8 @@ func NewBrokers() (layers config.Brokers) {
 func Read(ctx context.Context, node kmsg.Requestor, layers config.Brokers, kind kmsg.ConfigResourceType, names []string, each func(*Description) error) error {
 	for some := range slices.Chunk(names, resourcesPerRequest) {
 		req := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
-		clientutil.AskForFactor(&req)
-		clientutil.AskForMirror(&req)
+		tagged.WantFactor.Mark(&req)
+		tagged.WantMirror.Mark(&req)
 		for _, name := range some {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
 		}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"encoding/hex"
 	"strings"
 	"testing"
 	"time"
@@ -59,4 +60,29 @@ func TestHoldsAtTheirLimits(t *testing.T) {
 		AddQuiets(&resp, make([]Quiet, 1))
 		AddLeaderships(&resp, make([]Leadership, 1))
 	}
+}
+
+// The numbers of the tagged fields, as earlier releases send them.
+const tagHold, tagCompactionHold = 10000, 10001
+
+func TestGoldenBytesOfHolds(t *testing.T) {
+	var req kmsg.ListTransactionsRequest
+	var resp kmsg.ListTransactionsResponse
+	hold := Hold{Token: "tk", Lease: time.Second}
+	id := PartitionID{TopicID: [16]byte{0: 1, 15: 2}, Index: 3}
+	hold.Set(&req)
+	CompactionHold{Hold: hold, Partitions: []PartitionID{id}}.Set(&req)
+	AddQuiets(&resp, []Quiet{{Partition: 1, Term: 2, Commits: 3}})
+	AddLeaderships(&resp, []Leadership{{PartitionID: id, Epoch: 4, Compactions: 5}})
+	f := func(tags *kmsg.Tags, number uint32, want string) {
+		t.Helper()
+		if got := hex.EncodeToString(tag(tags, number)); got != strings.ReplaceAll(want, " ", "") {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	const encodedID = "01000000000000000000000000000002 00000003"
+	f(&req.UnknownTags, tagHold, "000003e8 746b")
+	f(&req.UnknownTags, tagCompactionHold, "000003e8 02 746b "+encodedID)
+	f(&resp.UnknownTags, tagHold, "00000001 0000000000000002 0000000000000003")
+	f(&resp.UnknownTags, tagCompactionHold, encodedID+" 00000004 0000000000000005")
 }

@@ -4,15 +4,15 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A backup holds commits back while it reads where partitions end. It asks for that in a tagged
 // field of ListTransactions, which reaches every coordinator, and which Kafka ignores.
 const (
-	tagHold = 10000 // of the request: u32 lease in ms, token; of the response: Quiets
-
 	maxToken = 64
+	leaseLen = 4
 	quietLen = 4 + 8 + 8
 )
 
@@ -22,18 +22,28 @@ type Hold struct {
 	Lease time.Duration
 }
 
-// Set puts the hold into a request.
+// Set puts the hold into a request: the lease in milliseconds as a u32, and the token.
 func (h Hold) Set(req *kmsg.ListTransactionsRequest) {
-	req.UnknownTags.Set(tagHold, append(binary.BigEndian.AppendUint32(nil, uint32(h.Lease.Milliseconds())), h.Token...))
+	encoded := appendLease(nil, h.Lease)
+	encoded = append(encoded, h.Token...)
+	tagged.CommitHold.Set(req, encoded)
 }
 
 // HoldOf returns the hold that a request asks for.
-func HoldOf(req *kmsg.ListTransactionsRequest) (h Hold, ok bool) {
-	b := tag(&req.UnknownTags, tagHold)
-	if len(b) < 4 || len(b) > 4+maxToken {
-		return h, false
+func HoldOf(req *kmsg.ListTransactionsRequest) (Hold, bool) {
+	encoded, _ := tagged.CommitHold.Get(req)
+	if len(encoded) < leaseLen || len(encoded) > leaseLen+maxToken {
+		return Hold{}, false
 	}
-	return Hold{string(b[4:]), time.Duration(binary.BigEndian.Uint32(b)) * time.Millisecond}, true
+	return Hold{Token: string(encoded[leaseLen:]), Lease: leaseOf(encoded)}, true
+}
+
+func appendLease(b []byte, lease time.Duration) []byte {
+	return binary.BigEndian.AppendUint32(b, uint32(lease.Milliseconds()))
+}
+
+func leaseOf(b []byte) time.Duration {
+	return time.Duration(binary.BigEndian.Uint32(b)) * time.Millisecond
 }
 
 // Quiet names a moment at which a coordinator had no commit under way. If a hold and its release
@@ -44,21 +54,25 @@ type Quiet struct {
 	Commits   int64
 }
 
-// AddQuiets puts coordinators' answers to a hold into a response.
+// AddQuiets adds coordinators' responses to a hold to those that a response has.
 func AddQuiets(resp *kmsg.ListTransactionsResponse, quiets []Quiet) {
-	be, b := binary.BigEndian, tag(&resp.UnknownTags, tagHold)
-	for _, q := range quiets {
-		b = be.AppendUint64(be.AppendUint64(be.AppendUint32(b, uint32(q.Partition)), q.Term), uint64(q.Commits))
-	}
-	resp.UnknownTags.Set(tagHold, b)
+	encoded, _ := tagged.Quiets.Get(resp)
+	encoded, _ = binary.Append(encoded, binary.BigEndian, quiets) // their size is fixed
+	tagged.Quiets.Set(resp, encoded)
 }
 
-// QuietsOf returns the answers to a hold. ok is false if the server does not know holds.
+// QuietsOf returns the responses to a hold. ok is false if the server does not know holds.
 func QuietsOf(resp *kmsg.ListTransactionsResponse) (quiets []Quiet, ok bool) {
-	be := binary.BigEndian
-	resp.UnknownTags.Each(func(n uint32, _ []byte) { ok = ok || n == tagHold })
-	for b := tag(&resp.UnknownTags, tagHold); len(b) >= quietLen; b = b[quietLen:] {
-		quiets = append(quiets, Quiet{int32(be.Uint32(b)), be.Uint64(b[4:]), int64(be.Uint64(b[12:]))})
+	encoded, ok := tagged.Quiets.Get(resp)
+	return decodeAll[Quiet](encoded, quietLen), ok
+}
+
+// decodeAll decodes big-endian values of a fixed size. It ignores an incomplete one at the end.
+func decodeAll[V any](encoded []byte, size int) []V {
+	if len(encoded) < size {
+		return nil
 	}
-	return quiets, ok
+	values := make([]V, len(encoded)/size)
+	_, _ = binary.Decode(encoded, binary.BigEndian, values) // the bytes suffice
+	return values
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
@@ -31,7 +32,7 @@ var (
 func (r *run) send(ctx context.Context, q *queue, change []byte) (*share.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	return clientutil.Redrive{Topic: q.topic, Partition: q.index, Change: change}.Send(ctx, r.client, r.Group)
+	return clientutil.SendRedrive(ctx, r.client, r.Group, tagged.Redrive{Topic: q.topic, Partition: q.index, Change: change})
 }
 
 // inspect learns the outcome of the last request, and then reads the group's state.

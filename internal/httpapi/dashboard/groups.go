@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/progress"
 )
 
@@ -28,8 +29,8 @@ type Offsets struct {
 	End   []*int64 `json:"end"`
 	Cut   string   `json:"cut,omitempty"` // why there are none
 
-	Tiers          *clientutil.TopicTiers               `json:"tiers,omitempty"`
-	PartitionTiers map[int32]*clientutil.PartitionTiers `json:"partition_tiers,omitempty"`
+	Tiers          *clientutil.TopicTiers           `json:"tiers,omitempty"`
+	PartitionTiers map[int32]*tagged.PartitionTiers `json:"partition_tiers,omitempty"`
 }
 
 func (k *kafkaSide) offsets(ctx context.Context, topic string) (Offsets, error) {

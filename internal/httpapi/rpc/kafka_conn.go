@@ -173,7 +173,7 @@ func (c *inside) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	if _, err := io.ReadFull(c.nc, c.buf); err != nil {
 		return nil, c.failed(ctx, err)
 	}
-	_, body, err := kafka.SplitAnswer(c.buf, req.IsFlexible())
+	_, body, err := kafka.SplitResponse(c.buf, req.IsFlexible())
 	if err != nil {
 		return nil, err
 	}

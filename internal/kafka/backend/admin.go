@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -34,7 +34,7 @@ type Administration interface {
 	// DescribeConfigs returns a resource's configurations, ordered by name.
 	DescribeConfigs(r ConfigResource) ([]config.Entry, error)
 	// MirrorHold says what a mirror decides about a topic, which need not exist.
-	MirrorHold(topic string) clientutil.MirrorHold
+	MirrorHold(topic string) tagged.MirrorHold
 	// AlterConfigs changes configurations, each resource's wholly or not at all.
 	AlterConfigs(ctx context.Context, changes []ConfigChange, validateOnly bool) []error
 
@@ -177,10 +177,10 @@ type PartitionAdmin interface {
 	Mirrored() bool
 	// ReadOnly says why a mirrored or sealed partition refuses writes. It is nil for others.
 	ReadOnly() error
-	// Origin returns the value for clientutil.SetOrigin.
+	// Origin returns the value of tagged.Origin.
 	Origin() []byte
 	// DescribeTiers returns nil unless the partition is tiered. It does not wait for the store.
-	DescribeTiers() *clientutil.PartitionTiers
+	DescribeTiers() *tagged.PartitionTiers
 }
 
 // ProducerInfo is what a partition remembers of a producer.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
@@ -29,15 +29,17 @@ type Groups interface {
 
 	// ListGroups hands the request to every coordinator on this node; done gets
 	// all groups that match, the partitions that they come from, and the error of those that could not tell.
-	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, clientutil.Coverage, error))
+	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, tagged.Coverage, error))
 
 	// ConfiguredGroups names the groups that have configurations of their own, in order.
 	ConfiguredGroups() []string
 }
 
-// GroupClient is who sent a request, as DescribeGroups shows it.
+// GroupClient is who sent a request, as DescribeGroups shows it, and how it needs its response.
 type GroupClient struct {
 	ID      string // of the request's header
 	Host    string // the peer's address with Kafka's slash before it
 	Creator budget.Creator
+	// Confirm holds the response back until a majority has confirmed that the coordinator still leads.
+	Confirm bool
 }

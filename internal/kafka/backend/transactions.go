@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 )
 
@@ -34,7 +34,7 @@ type Transactions interface {
 	AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error
 
 	// These concern all coordinators on this node.
-	ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, clientutil.Coverage, error)
+	ListTransactions(ctx context.Context, match func(txn.State) bool) ([]txn.Summary, tagged.Coverage, error)
 	HoldCommits(ctx context.Context, h txn.Hold) ([]txn.Quiet, error)
 
 	// HoldCompaction concerns the replicas on this node, and answers for those that lead.

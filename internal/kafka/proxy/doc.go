@@ -19,15 +19,18 @@
 // a node in the order in which it sent them, and a client that goes takes what is its
 // own with it.
 //
-//	Produce                          produce.go, lanes.go   by leader, in lanes
-//	Fetch                            fetch.go, fetch_answer.go, pending_fetch.go   by leader, waiting at all
-//	ShareFetch, ShareAcknowledge     share.go, share_node.go   by leader, in sessions
-//	ListOffsets, OffsetForLeaderEpoch,
-//	DeleteRecords, DescribeProducers split.go     by leader
-//	groups                           groups.go    to the coordinator
-//	transactions                         transactions.go                              to the coordinator
-//	log directories                  logdirs.go   to all, or to the one that is named
-//	the rest                         anynode.go   to the home node
+// routes.go chooses the way of each request, by the route that its API declares:
+//
+//	Produce                           produce.go, lanes.go      by leader, in lanes
+//	Fetch                             fetch.go, fetch_answer.go, pending_fetch.go
+//	                                                            by leader, waiting at all
+//	ShareFetch, ShareAcknowledge      share.go, share_node.go   by leader, in sessions
+//	other requests about partitions   split.go                  by leader
+//	one group or transactional id     coordinator.go            to the coordinator
+//	many of them                      groups.go, share_groups.go, transactions.go
+//	                                                            by coordinator, or to all
+//	log directories, settings         logdirs.go, configs.go    to all, or to the one that is named
+//	the rest                          anynode.go, rewrite.go    to the home node
 //
 // Record batches pass as they came, both ways, without being copied.
 //

@@ -66,7 +66,7 @@ type fetchPart struct {
 	sentOn bool  // the leader has named a replica
 }
 
-func (s *session) fetch(call *kafka.Call, req *kmsg.FetchRequest) {
+func (s *session) fetch(_ context.Context, call *kafka.Call, req *kmsg.FetchRequest) {
 	op := &fetchOp{s: s, call: call, req: req, bell: make(chan struct{}, 1)}
 	if code := op.refusal(); code != 0 {
 		op.fail(code)

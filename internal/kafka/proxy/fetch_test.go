@@ -54,11 +54,11 @@ func (p *producer) consume(wait time.Duration, offsets ...int64) []kmsg.FetchRes
 	if _, err := io.ReadFull(p.br, frame); err != nil {
 		p.t.Fatal(err)
 	}
-	_, body, err := kafka.SplitAnswer(frame, true)
+	_, body, err := kafka.SplitResponse(frame, true)
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
 	if err == nil {
-		err = kafka.DecodeAnswer(resp, body)
+		err = kafka.DecodeResponse(resp, body)
 	}
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(offsets) {
 		p.t.Fatalf("%+v, %v", resp, err)

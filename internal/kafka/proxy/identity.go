@@ -7,14 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/netip"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/security/access"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -60,11 +61,12 @@ func (g *Gateway) reach(ctx context.Context, node int32, addr string, hello gree
 		Version: 5, ClientSoftwareName: hello.software, ClientSoftwareVersion: hello.version, ClusterID: new(g.view.clusterID()), NodeID: node,
 	}
 	if hello.host.IsValid() {
-		req.UnknownTags.Set(kafka.TagClientHost, []byte(hello.host.String()))
+		tagged.ClientHost.Set(req, hello.host)
 	}
 	body, err := exchangeOn(ctx, nc, req, hello.clientID)
 	// Only the code is read, which leads every version: a node that lacks this one answers in version 0.
-	if err == nil && leadingCode(math.MaxInt16)(req, body) == kerr.RebootstrapRequired.Code {
+	reader := kbin.Reader{Src: body}
+	if err == nil && reader.Int16() == kerr.RebootstrapRequired.Code {
 		err = fmt.Errorf("%w, %s", errElsewhere, addr)
 	}
 	if err != nil {
@@ -219,6 +221,6 @@ func exchangeOn(ctx context.Context, nc net.Conn, req kmsg.Request, clientID str
 	if _, err := io.ReadFull(nc, frame); err != nil {
 		return nil, err
 	}
-	_, body, err := kafka.SplitAnswer(frame, false)
+	_, body, err := kafka.SplitResponse(frame, false)
 	return body, err
 }

@@ -182,9 +182,9 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if node != s.coordinator {
-			return coordinatorRefusal(req, kerr.NotCoordinator), !s.hangsUp
+			return kafka.Refuse(req, kerr.NotCoordinator), !s.hangsUp
 		}
-		return coordinatorRefusal(req, &kerr.Error{Code: 0}), true
+		return kafka.Refuse(req, &kerr.Error{Code: 0}), true
 	case *kmsg.ProduceRequest:
 		s.before()
 		if s.write != nil {
@@ -334,7 +334,7 @@ func (p *producer) try(req kmsg.Request) (kmsg.Response, error) {
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
-	_, body, err := kafka.SplitAnswer(frame, resp.IsFlexible() && req.Key() != 18)
+	_, body, err := kafka.SplitResponse(frame, resp.IsFlexible() && req.Key() != 18)
 	if err != nil {
 		return nil, err
 	}
@@ -374,11 +374,11 @@ func (p *producer) receive() (correlation int32, offset int64, code int16) {
 	if _, err := io.ReadFull(p.br, frame); err != nil {
 		p.t.Fatal(err)
 	}
-	correlation, body, err := kafka.SplitAnswer(frame, true)
+	correlation, body, err := kafka.SplitResponse(frame, true)
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = 9
 	if err == nil {
-		err = kafka.DecodeAnswer(resp, body)
+		err = kafka.DecodeResponse(resp, body)
 	}
 	if err != nil {
 		p.t.Fatal(err)

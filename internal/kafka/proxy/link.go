@@ -324,7 +324,7 @@ func (l *link) read(ctx context.Context, nc net.Conn) error {
 		l.flying = l.flying[:copy(l.flying, l.flying[1:])]
 		l.armLocked()
 		l.mu.Unlock()
-		_, body, err := kafka.SplitAnswer(frame, f.flexible)
+		_, body, err := kafka.SplitResponse(frame, f.flexible)
 		if err != nil {
 			release()
 			f.done(nil, nil, true, err)

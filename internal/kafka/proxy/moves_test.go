@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -70,7 +71,7 @@ func TestOffsetsOfMovedCoordinator(t *testing.T) {
 			s := newScript(t)
 			s.hangsUp = lost
 			p := s.producer()
-			p.g.view.setCoordinator(coordinated{ofGroup, "g"}, 2)
+			p.g.view.setCoordinator(kafka.CoordinatorKey{Type: kafka.GroupKey, Name: "g"}, 2)
 			req := kmsg.NewPtrOffsetFetchRequest()
 			req.Version, req.Group = version, "g"
 			req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
@@ -79,34 +80,8 @@ func TestOffsetsOfMovedCoordinator(t *testing.T) {
 			}
 			resp := p.ask(req)
 			resp.SetVersion(version)
-			if code := groupCode(req, resp.AppendTo(nil)); code != 0 {
+			if code := kafka.CoordinatorCode(req, resp.AppendTo(nil)); code != 0 {
 				t.Errorf("version %d, lost %v: %v", version, lost, kerr.ErrorForCode(code))
-			}
-		}
-	}
-}
-
-// Errors are found in all versions of the answers of groups.
-func TestGroupCode(t *testing.T) {
-	for _, key := range []int16{8, 9, 11, 12, 13, 14, 47, 68} {
-		for v := int16(0); v <= kmsg.RequestForKey(key).MaxVersion(); v++ {
-			req := kmsg.RequestForKey(key)
-			req.SetVersion(v)
-			switch req := req.(type) {
-			case *kmsg.OffsetCommitRequest:
-				req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}
-			case *kmsg.OffsetFetchRequest:
-				req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-				if v >= 8 {
-					req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g"}}
-				}
-			}
-			resp := coordinatorRefusal(req, kerr.NotCoordinator)
-			if code := groupCode(req, resp.AppendTo(nil)); code != kerr.NotCoordinator.Code {
-				t.Errorf("%s version %d: %d", kmsg.NameForKey(key), v, code)
-			}
-			if code := groupCode(req, nil); code != 0 {
-				t.Errorf("%s version %d: %d in nothing", kmsg.NameForKey(key), v, code)
 			}
 		}
 	}

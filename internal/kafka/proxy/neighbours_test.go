@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -28,11 +28,9 @@ func TestLinkNamesItsClient(t *testing.T) {
 			return true
 		}
 		var host string
-		hello.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == kafka.TagClientHost {
-				host = string(value)
-			}
-		})
+		if address, ok := tagged.ClientHost.Get(hello); ok {
+			host = address.String()
+		}
 		if clientID != gatewayClient || host != "" {
 			greeted <- [3]string{clientID, hello.ClientSoftwareName + "/" + hello.ClientSoftwareVersion, host}
 		}

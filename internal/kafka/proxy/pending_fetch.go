@@ -158,7 +158,7 @@ func (st *standing) land(version int16, body []byte, release func(), err error, 
 	if err == nil {
 		resp = kmsg.NewPtrFetchResponse()
 		resp.Version = version
-		if err = kafka.DecodeAnswer(resp, body); err != nil {
+		if err = kafka.DecodeResponse(resp, body); err != nil {
 			release()
 		}
 	}

@@ -168,7 +168,7 @@ func (ls *lanes) landed(on *link, req *kmsg.ProduceRequest, batches []*batch, bo
 	if err == nil && req.Acks != 0 {
 		resp = kmsg.NewPtrProduceResponse()
 		resp.Version = req.Version
-		err = kafka.DecodeAnswer(resp, body)
+		err = kafka.DecodeResponse(resp, body)
 		release()
 	}
 	ls.mu.Lock()

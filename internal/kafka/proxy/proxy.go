@@ -255,7 +255,7 @@ func (g *Gateway) ask(ctx context.Context, l *link, req kmsg.Request, clientID s
 func decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
-	return resp, kafka.DecodeAnswer(resp, bytes.Clone(body)) // any response may have tagged fields
+	return resp, kafka.DecodeResponse(resp, bytes.Clone(body)) // any response may have tagged fields
 }
 
 // newFlight encodes a request whose answer comes with done. A link refuses to send one that kmsg cannot encode.

@@ -83,7 +83,7 @@ func (op *shareOp) send(n *shareNode, req *kmsg.ShareFetchRequest, done func(sha
 	f.done = func(body []byte, release func(), _ bool, err error) {
 		resp := &kmsg.ShareFetchResponse{Version: req.Version}
 		if err == nil {
-			if err = kafka.DecodeAnswer(resp, body); err == nil {
+			if err = kafka.DecodeResponse(resp, body); err == nil {
 				n.link.throttle(resp.ThrottleMillis)
 				err = shareError(resp.ErrorCode, resp.ErrorMessage)
 			}

@@ -76,16 +76,6 @@ func TestShareAcknowledgementResults(t *testing.T) {
 	}
 }
 
-// The gateway finds the code in its own refusal of each request that it routes to a share group's coordinator.
-func TestShareCoordinatorRefusals(t *testing.T) {
-	for _, key := range []kmsg.Key{kmsg.ShareGroupHeartbeat, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets} {
-		req := key.Request()
-		if code := groupCode(req, coordinatorRefusal(req, kerr.NotCoordinator).AppendTo(nil)); code != kerr.NotCoordinator.Code {
-			t.Errorf("%s: %d", key.Name(), code)
-		}
-	}
-}
-
 // Node 1 fills the response, or the client asks for no records. Node 2 learns of its partition all the same.
 func TestShareFetchAnnouncesPartitions(t *testing.T) {
 	for maxRecords := range int32(2) {

@@ -1,6 +1,10 @@
 package proxy
 
-import "time"
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/kafka"
+)
 
 // sweepInterval is far above the interval at which clients refresh their metadata.
 const sweepInterval = time.Hour
@@ -12,7 +16,7 @@ func (v *view) sweepLocked() {
 	if now.Sub(v.swept).Abs() < sweepInterval {
 		return
 	}
-	v.swept, v.groups, v.missing = now, make(map[coordinated]int32), make(map[topicKey]absence)
+	v.swept, v.groups, v.missing = now, make(map[kafka.CoordinatorKey]int32), make(map[topicKey]absence)
 	for name, t := range v.topics {
 		if t.stale {
 			delete(v.topics, name)

@@ -37,7 +37,7 @@ type view struct {
 	names   map[[16]byte]string
 	missing map[topicKey]absence
 	asked   map[topicKey]chan struct{}
-	groups  map[coordinated]int32 // coordinators
+	groups  map[kafka.CoordinatorKey]int32 // coordinators
 	control map[[2]int32]*link
 	turn    uint32
 	swept   time.Time
@@ -50,7 +50,7 @@ type view struct {
 func newView(g *Gateway) *view {
 	return &view{
 		g: g, now: time.Now, homeID: -1, members: make(map[int32]*member), topics: make(map[string]*topic), names: make(map[[16]byte]string),
-		missing: make(map[topicKey]absence), asked: make(map[topicKey]chan struct{}), groups: make(map[coordinated]int32),
+		missing: make(map[topicKey]absence), asked: make(map[topicKey]chan struct{}), groups: make(map[kafka.CoordinatorKey]int32),
 		control: make(map[[2]int32]*link), changed: make(chan struct{}),
 	}
 }
@@ -196,19 +196,8 @@ func (v *view) size() (up, known int) {
 	return len(v.upLocked()), len(v.members)
 }
 
-// coordinated is a group or a transactional id.
-type coordinated struct {
-	kind int8 // as in FindCoordinator
-	name string
-}
-
-const (
-	ofGroup       = 0
-	ofTransaction = 1
-)
-
 // coordinator returns the node that coordinates it, if that is known.
-func (v *view) coordinator(group coordinated) (int32, bool) {
+func (v *view) coordinator(group kafka.CoordinatorKey) (int32, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	node, ok := v.groups[group]
@@ -225,8 +214,8 @@ const (
 	maxGroupName = 1 << 10
 )
 
-func (v *view) setCoordinator(group coordinated, node int32) {
-	if len(group.name) > maxGroupName {
+func (v *view) setCoordinator(group kafka.CoordinatorKey, node int32) {
+	if len(group.Name) > maxGroupName {
 		return // it is asked for each time
 	}
 	v.mu.Lock()
@@ -240,7 +229,7 @@ func (v *view) setCoordinator(group coordinated, node int32) {
 
 // forgetCoordinator has a group's coordinator looked for again, unless it is
 // another one by now.
-func (v *view) forgetCoordinator(group coordinated, node int32) {
+func (v *view) forgetCoordinator(group kafka.CoordinatorKey, node int32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.groups[group] == node {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -30,7 +30,7 @@ type answer struct {
 	code   int16
 	offset int64
 	epoch  int32
-	origin []byte // see clientutil.OriginOf
+	origin []byte // see tagged.Origin
 }
 
 // verify asks for the feeds' log starts, and where their last leader epochs end. These requests name
@@ -129,7 +129,7 @@ func (c *connection) listOffsetsAt(ctx context.Context, feeds []*feed, timestamp
 		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
 		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = f.index, f.leaderEpoch, timestamp(f)
 		if f.reversed {
-			clientutil.AskOrigin(&p)
+			tagged.WantOrigin.Mark(&p)
 		}
 		t.Partitions = append(t.Partitions, p)
 	}
@@ -140,7 +140,8 @@ func (c *connection) listOffsetsAt(ctx context.Context, feeds []*feed, timestamp
 	all := make(map[named]answer, len(feeds))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all[named{t.Topic, p.Partition}] = answer{p.ErrorCode, p.Offset, p.LeaderEpoch, clientutil.OriginOf(&p)}
+			origin, _ := tagged.Origin.Get(&p)
+			all[named{t.Topic, p.Partition}] = answer{p.ErrorCode, p.Offset, p.LeaderEpoch, origin}
 		}
 	}
 	return all, nil

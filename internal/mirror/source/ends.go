@@ -4,10 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/client/clientutil"
 )
 
 // Ends has high watermarks by topic and partition. An unknown one is -1.
@@ -26,7 +25,7 @@ func ListEnds(ctx context.Context, client *kgo.Client, topics []Topic) Ends {
 	return ListOrigins(ctx, client, topics, nil)
 }
 
-// ListOrigins is ListEnds that also gives found, unless it is nil, each result of clientutil.OriginOf.
+// ListOrigins is ListEnds that also gives found, unless it is nil, each partition's tagged.Origin.
 func ListOrigins(ctx context.Context, client *kgo.Client, topics []Topic, found func(topic string, index int32, origin []byte)) Ends {
 	if len(topics) == 0 {
 		return nil
@@ -38,7 +37,7 @@ func ListOrigins(ctx context.Context, client *kgo.Client, topics []Topic, found 
 		for index := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: index, CurrentLeaderEpoch: -1, Timestamp: -1})
 			if found != nil {
-				clientutil.AskOrigin(&topic.Partitions[index])
+				tagged.WantOrigin.Mark(&topic.Partitions[index])
 			}
 		}
 		req.Topics = append(req.Topics, topic)
@@ -53,7 +52,8 @@ func ListOrigins(ctx context.Context, client *kgo.Client, topics []Topic, found 
 				if p.ErrorCode == 0 && p.Partition >= 0 && int(p.Partition) < len(ends[t.Topic]) {
 					ends[t.Topic][p.Partition] = p.Offset
 					if found != nil {
-						found(t.Topic, p.Partition, clientutil.OriginOf(&p))
+						origin, _ := tagged.Origin.Get(&p)
+						found(t.Topic, p.Partition, origin)
 					}
 				}
 			}

@@ -168,7 +168,7 @@ func (w *wire) exchange(frame []byte, req kmsg.Request) (kmsg.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, body, err := kafka.SplitAnswer(frame, req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
+	_, body, err := kafka.SplitResponse(frame, req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/cli"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/delivery/redrive"
 	sharestate "github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -265,13 +266,13 @@ func testRedriveAccess(t *testing.T, s *secured) {
 		}}))
 		request := func(op sharestate.Op) kmsg.Request {
 			change := sharestate.Change{Op: op, Ranges: sharestate.RangesOf([]int64{0}), Redrives: sharestate.Redrives{Count: 1}}
-			return clientutil.Redrive{Topic: of.topic, Change: change.Append(nil)}.Request(of.group)
+			return clientutil.RedriveRequest(of.group, tagged.Redrive{Topic: of.topic, Change: change.Append(nil)})
 		}
 		user := s.userWith(t, onGroup(opRead), onTopic(opRead))
 		wantErrors(t, "without the topic", s.ask(t, s.userWith(t, onGroup(opRead)), d, request(sharestate.Redrive)), kerr.TopicAuthorizationFailed)
 		wantErrors(t, "without the group", s.ask(t, s.userWith(t, onTopic(opRead)), d, request(sharestate.Redrive)), kerr.GroupAuthorizationFailed)
 		wantErrors(t, "another operation", s.ask(t, user, d, request(sharestate.Delete)), kerr.InvalidRequest)
-		wantErrors(t, "reading", s.ask(t, user, d, clientutil.Redrive{Topic: of.topic}.Request(of.group)))
+		wantErrors(t, "reading", s.ask(t, user, d, clientutil.RedriveRequest(of.group, tagged.Redrive{Topic: of.topic})))
 		wantErrors(t, "an old epoch", s.ask(t, user, d, request(sharestate.Redrive)), kerr.FencedStateEpoch)
 		s.audit.await(t, user, "detail", "redrive "+of.topic+"/0 records=1")
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -22,7 +22,9 @@ func testDeadLetterCopies(t *testing.T, s *secured) {
 		var group, dlq string
 		alter := func(user string, kind kmsg.ConfigResourceType, resource, name, value, author string) {
 			c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
-			clientutil.SetAuthor(&c.UnknownTags, author)
+			if author != "" {
+				tagged.KeptAuthor.Set(&c, author)
+			}
 			wantErrors(t, name, s.ask(t, user, d, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 				{ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{c}},
 			}}))

@@ -2,38 +2,12 @@ package clientutil
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// tagCoverage is an empty field of a ListGroups or ListTransactions request. In the response it is the node's
-// Coverage as 32-bit numbers: Partitions, and then Listed.
-const tagCoverage = 10006
-
-// Coverage says which part of all groups or transactional ids a node has listed. Each belongs to a partition of an
-// internal topic, and a node lists those of the partitions that it leads.
-type Coverage struct {
-	Partitions int32   // of the internal topic; 0 while it does not exist
-	Listed     []int32 // the partitions whose entries are in the response
-}
-
-// AskForCoverage makes the response to a request with these tags have its Coverage.
-func AskForCoverage(request *kmsg.Tags) { request.Set(tagCoverage, nil) }
-
-// Tell responds to AskForCoverage, if that has marked the request.
-func (c Coverage) Tell(request, response *kmsg.Tags) {
-	if !hasTag(request, tagCoverage) {
-		return
-	}
-	encoded := binary.BigEndian.AppendUint32(nil, uint32(c.Partitions))
-	for _, index := range c.Listed {
-		encoded = binary.BigEndian.AppendUint32(encoded, uint32(index))
-	}
-	response.Set(tagCoverage, encoded)
-}
 
 // Tally finds out whether the responses of several nodes make a whole listing. The zero value has none.
 type Tally struct {
@@ -44,8 +18,19 @@ type Tally struct {
 	failure    error // the first
 }
 
-// Add takes a response's error code and tags.
-func (t *Tally) Add(code int16, response *kmsg.Tags) {
+// AddGroups takes a node's response to ListGroups.
+func (t *Tally) AddGroups(resp *kmsg.ListGroupsResponse) {
+	coverage, known := tagged.GroupCoverage.Get(resp)
+	t.add(resp.ErrorCode, coverage, known)
+}
+
+// AddTransactions takes a node's response to ListTransactions.
+func (t *Tally) AddTransactions(resp *kmsg.ListTransactionsResponse) {
+	coverage, known := tagged.TransactionCoverage.Get(resp)
+	t.add(resp.ErrorCode, coverage, known)
+}
+
+func (t *Tally) add(code int16, coverage tagged.Coverage, known bool) {
 	if code == kerr.CoordinatorNotAvailable.Code { // as from a gateway
 		t.Fail(fmt.Errorf("the list would be incomplete; see raftsman cluster health: %w", kerr.CoordinatorNotAvailable))
 		return
@@ -55,17 +40,16 @@ func (t *Tally) Add(code int16, response *kmsg.Tags) {
 		return
 	}
 	t.responded = true
-	encoded, _ := tagValue(response, tagCoverage)
-	if len(encoded) == 0 || len(encoded)%4 != 0 {
+	if !known {
 		t.untold = true
 		return
 	}
-	t.partitions = max(t.partitions, int32(binary.BigEndian.Uint32(encoded)))
+	t.partitions = max(t.partitions, coverage.Partitions)
 	if t.listed == nil {
 		t.listed = make(map[int32]bool)
 	}
-	for rest := encoded[4:]; len(rest) > 0; rest = rest[4:] {
-		t.listed[int32(binary.BigEndian.Uint32(rest))] = true
+	for _, index := range coverage.Listed {
+		t.listed[index] = true
 	}
 }
 

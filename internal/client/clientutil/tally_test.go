@@ -5,19 +5,19 @@ import (
 	"io"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/client/tagged"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestTally(t *testing.T) {
 	lists := func(partitions int32, listed ...int32) func(*Tally) {
-		var request, response kmsg.Tags
-		AskForCoverage(&request)
-		Coverage{Partitions: partitions, Listed: listed}.Tell(&request, &response)
-		return func(t *Tally) { t.Add(0, &response) }
+		return func(t *Tally) { t.add(0, tagged.Coverage{Partitions: partitions, Listed: listed}, true) }
 	}
-	untold := func(t *Tally) { t.Add(0, new(kmsg.Tags)) }
-	loading := func(t *Tally) { t.Add(kerr.CoordinatorLoadInProgress.Code, new(kmsg.Tags)) }
+	untold := func(t *Tally) { t.AddGroups(new(kmsg.ListGroupsResponse)) }
+	loading := func(t *Tally) {
+		t.AddTransactions(&kmsg.ListTransactionsResponse{ErrorCode: kerr.CoordinatorLoadInProgress.Code})
+	}
 	down := func(t *Tally) { t.Fail(io.EOF) }
 	f := func(want error, nodes ...func(*Tally)) {
 		t.Helper()
@@ -46,10 +46,10 @@ func FuzzTally(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 1, 0, 0, 0, 0})
 	f.Add([]byte{0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, encoded []byte) {
-		var response kmsg.Tags
-		response.Set(tagCoverage, encoded)
+		var response kmsg.ListGroupsResponse
+		response.UnknownTags.Set(10006, encoded)
 		var tally Tally
-		tally.Add(0, &response)
+		tally.AddGroups(&response)
 		if tally.Err() == nil && int(tally.partitions) > len(encoded)/4 {
 			t.Errorf("%x covers %d partitions", encoded, tally.partitions)
 		}
