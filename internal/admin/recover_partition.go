@@ -13,7 +13,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -354,23 +353,15 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 	if err := has(o.Self, o.Replicas.Held(v, id.Ref())); err != nil {
 		return err
 	}
-	msg, err := json.Marshal(id.Ref())
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, heldTimeout)
 	defer cancel()
 	for _, peer := range o.Peers.Peers() {
 		if _, registered := v.Nodes[peer]; !registered && !o.Peers.Alive(peer) {
 			continue
 		}
-		reply, err := o.Host.Net().Call(ctx, peer, raftnet.Control, peers.KindHeld, msg)
+		held, err := replica.HeldCall.Do(ctx, o.Host.Net(), peer, id.Ref())
 		if err != nil {
 			return fmt.Errorf("node %d did not report whether it has data of the partition: %w", peer, err)
-		}
-		var held []uint64
-		if err := json.Unmarshal(reply, &held); err != nil {
-			return fmt.Errorf("query the replicas on node %d: %w", peer, err)
 		}
 		if err := has(peer, held); err != nil {
 			return err

@@ -3,9 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -17,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -43,7 +41,10 @@ type TopicCut struct {
 	losses.Cut
 }
 
-// A countQuery is an element of a peers.KindCount message. The response has a number for each, or null.
+// countCall's response has a number of records for each query, or nil if the node could not count them.
+var countCall = peercall.JSONCall[[]countQuery, []*int64](peercall.KindCount)
+
+// A countQuery requests how many of a partition's records a cut would delete.
 type countQuery struct {
 	TopicID string     `json:"topic_id"`
 	Index   int32      `json:"partition"`
@@ -57,16 +58,13 @@ func (q countQuery) partition() peers.PartitionID {
 }
 
 // Listen handles the peers' queries. It is called before the network starts.
-func (c *Counter) Listen() {
-	c.Net.Handle(peers.KindCount, func(from int32, msg []byte) ([]byte, error) {
-		var queries []countQuery
-		if err := json.Unmarshal(msg, &queries); err != nil {
-			return nil, fmt.Errorf("count queries of node %d: %w", from, err)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), losses.CountTimeout)
-		defer cancel()
-		return json.Marshal(c.countLed(ctx, queries))
-	})
+func (c *Counter) Listen() { countCall.Handle(c.Net, c.handleQueries) }
+
+// handleQueries counts for a peer, within losses.CountTimeout.
+func (c *Counter) handleQueries(_ int32, queries []countQuery) ([]*int64, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), losses.CountTimeout)
+	defer cancel()
+	return c.countLed(ctx, queries), nil
 }
 
 // Count has a result for each cut. A partition whose leader gives no count in time is Uncounted.
@@ -114,7 +112,7 @@ func (c *Counter) askLeaders(ctx context.Context, queries []countQuery, counts m
 	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
 		for some := range slices.Chunk(byLeader[node], countsPerMessage) {
 			asking.Go(func() error {
-				results := c.ask(ctx, node, some)
+				results := c.countAt(ctx, node, some)
 				mu.Lock()
 				defer mu.Unlock()
 				for i, q := range some {
@@ -133,17 +131,13 @@ func (c *Counter) askLeaders(ctx context.Context, queries []countQuery, counts m
 	return open
 }
 
-// ask returns nil if the node does not respond, or is of an earlier version.
-func (c *Counter) ask(ctx context.Context, node int32, queries []countQuery) (results []*int64) {
+// countAt runs queries on a node. It returns nil if the node does not respond, or is of an earlier version.
+func (c *Counter) countAt(ctx context.Context, node int32, queries []countQuery) []*int64 {
 	if node == c.Self {
 		return c.countLed(ctx, queries)
 	}
-	msg, _ := json.Marshal(queries) // all of their fields encode
-	reply, err := c.Net.Call(ctx, node, raftnet.Bulk, peers.KindCount, msg)
+	results, err := countCall.Do(ctx, c.Net, node, queries)
 	if err != nil {
-		return nil
-	}
-	if err := json.Unmarshal(reply, &results); err != nil {
 		return nil
 	}
 	return results

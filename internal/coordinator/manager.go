@@ -80,7 +80,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	g.shares = newShareLeaders(g)
 	g.running.ended = g.handOff
 	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
-	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
+	sessionsNotice.Handle(opts.Host.Net(), g.importSessions)
 	return g, nil
 }
 

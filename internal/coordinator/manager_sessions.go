@@ -2,12 +2,11 @@ package coordinator
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica"
 )
 
@@ -23,6 +22,8 @@ const (
 	// coordinator that has not begun yet.
 	handoffTimeout = 5 * time.Second
 )
+
+var sessionsNotice = peercall.JSONNotice[sessionsMessage](peercall.KindSessions)
 
 // sessionsMessage goes from the last coordinator of a partition to the next.
 type sessionsMessage struct {
@@ -58,9 +59,9 @@ func (g *Manager) handOff(ctx context.Context, r *Running[*Coordinator]) {
 		if l, ok := g.Leaders.Of(r.id); ok && l.Term > r.term {
 			for _, msg := range sessionsMessages(r.id, r.term, known, ago+time.Since(began)) {
 				if l.Node == g.Self {
-					_, _ = g.importSessions(l.Node, msg) // led here again
+					g.importSessions(l.Node, msg) // led here again
 				} else {
-					g.Host.Net().Send(l.Node, peers.KindSessions, msg)
+					sessionsNotice.Send(g.Host.Net(), msg, l.Node)
 				}
 			}
 			return
@@ -73,34 +74,25 @@ func (g *Manager) handOff(ctx context.Context, r *Running[*Coordinator]) {
 	}
 }
 
-// sessionsMessages encodes what is left of sessions after some time, each group in
-// one piece.
-func sessionsMessages(id peers.PartitionID, term uint64, known []group.Sessions, ago time.Duration) (msgs [][]byte) {
-	m := sessionsMessage{TopicID: id.TopicID, Index: id.Index, Term: term}
-	size := 0
-	flush := func() {
-		if len(m.Groups) == 0 {
-			return
-		}
-		msg, err := json.Marshal(m)
-		if err != nil {
-			panic(fmt.Sprintf("BUG: encode sessions: %v", err)) // plain numbers and strings
-		}
-		msgs, m.Groups, size = append(msgs, msg), nil, 0
-	}
+// sessionsMessages lists the time that each session has left, less elapsed. A message has at most
+// maxSessions, unless a single group has more: a group is never split.
+func sessionsMessages(id peers.PartitionID, term uint64, known []group.Sessions, elapsed time.Duration) []sessionsMessage {
+	var messages []sessionsMessage
+	size := 0 // sessions in the last message
 	for _, s := range known {
-		if size += len(s.Members); size > maxSessions {
-			flush()
-			size = len(s.Members)
+		if len(messages) == 0 || size+len(s.Members) > maxSessions {
+			messages = append(messages, sessionsMessage{TopicID: id.TopicID, Index: id.Index, Term: term})
+			size = 0
 		}
-		one := groupSessions{Group: s.Group, Generation: s.Generation, LeftMS: make(map[string]int64, len(s.Members))}
-		for _, x := range s.Members {
-			one.LeftMS[x.Member] = max(x.Left-ago, 0).Milliseconds()
+		size += len(s.Members)
+		leftMS := make(map[string]int64, len(s.Members))
+		for _, session := range s.Members {
+			leftMS[session.Member] = max(session.Left-elapsed, 0).Milliseconds()
 		}
-		m.Groups = append(m.Groups, one)
+		last := &messages[len(messages)-1]
+		last.Groups = append(last.Groups, groupSessions{Group: s.Group, Generation: s.Generation, LeftMS: leftMS})
 	}
-	flush()
-	return msgs
+	return messages
 }
 
 // sessions are the message's, whatever numbers are in it.
@@ -118,14 +110,10 @@ func (m *sessionsMessage) sessions() []group.Sessions {
 
 // importSessions takes in what the last coordinator of a partition knew, or keeps it for
 // the one that is about to begin.
-func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
-	var m sessionsMessage
-	if err := json.Unmarshal(msg, &m); err != nil {
-		return nil, fmt.Errorf("sessions from node %d: %w", from, err)
-	}
+func (g *Manager) importSessions(_ int32, m sessionsMessage) {
 	t := g.Store.View().Topics.Get(OffsetsTopic)
 	if t.ID != m.TopicID || m.Index < 0 || m.Index >= t.Partitions {
-		return nil, nil // of a topic that is gone
+		return // of a topic that is gone
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -134,12 +122,11 @@ func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
 		if time.Since(r.began) < handoffTimeout {
 			r.Coordinator.Inherit(m.sessions())
 		}
-		return nil, nil
+		return
 	}
 	if list := g.handoffs[m.Index]; !g.closed && len(list) < maxHandoffs {
 		g.handoffs[m.Index] = append(list, handoff{m, time.Now()})
 	}
-	return nil, nil
 }
 
 // maxHandoffs bounds what is kept for a coordinator that has not begun.

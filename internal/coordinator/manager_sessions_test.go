@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 	"github.com/raftsman/raftsman/internal/testkit/replicatest"
+	"github.com/raftsman/raftsman/internal/testkit/roundtrip"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -37,11 +38,7 @@ func TestSessionsMessages(t *testing.T) {
 		t.Errorf("%d messages", len(msgs))
 	}
 	have := map[string]map[string]time.Duration{}
-	for _, msg := range msgs {
-		var m sessionsMessage
-		if err := json.Unmarshal(msg, &m); err != nil {
-			t.Fatal(err)
-		}
+	for _, m := range msgs {
 		if m.TopicID != "T" || m.Index != 7 || m.Term != 3 {
 			t.Errorf("%+v", m)
 		}
@@ -80,8 +77,8 @@ func TestSessionsOfOddClients(t *testing.T) {
 		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 		m.Handle(time.Unix(1, 0), nil, group.Client{ID: client}, join)
 		known := m.Sessions(time.Unix(1, 0))
-		var told sessionsMessage
-		if err := json.Unmarshal(sessionsMessages(peers.PartitionID{TopicID: "T", Index: 7}, 3, known, 0)[0], &told); err != nil {
+		told, err := roundtrip.ThroughJSON(&sessionsMessages(peers.PartitionID{TopicID: "T", Index: 7}, 3, known, 0)[0])
+		if err != nil {
 			t.Fatal(err)
 		}
 		if have, want := told.sessions()[0].Members[0].Member, known[0].Members[0].Member; have != want {

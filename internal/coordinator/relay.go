@@ -2,13 +2,12 @@ package coordinator
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 const (
@@ -35,16 +34,17 @@ func envelopeOf(message any) *Envelope { return message.(interface{ envelope() *
 
 // network is the part of raftnet.Net that a relay uses.
 type network interface {
-	Handle(kind byte, h func(from int32, payload []byte) ([]byte, error))
-	Send(node int32, kind byte, payload []byte)
+	peercall.Sender
+	peercall.Receiver
 	Life() uint64
 }
 
 // A Relay carries questions and answers as one-way control messages. A call would hold up the
 // peer's other control messages during a commit, or queue behind bulk transfers.
-// Q and A are structs that embed Envelope, and travel as JSON.
+// Q and A are structs that embed Envelope.
 type Relay[Q, A any] struct {
-	questions, answers byte // kinds of messages
+	requests  peercall.Notice[Q]
+	responses peercall.Notice[A]
 
 	self    int32
 	net     network
@@ -60,12 +60,12 @@ type Relay[Q, A any] struct {
 }
 
 // NewRelay handles two kinds of messages. It is called before the network starts.
-func NewRelay[Q, A any](self int32, net network, questions, answers byte, changes *peers.Notifier, serve func(context.Context, Q) A) *Relay[Q, A] {
+func NewRelay[Q, A any](self int32, net network, requests peercall.Notice[Q], responses peercall.Notice[A], changes *peers.Notifier, serve func(context.Context, Q) A) *Relay[Q, A] {
 	// Serials begin anywhere, so that an answer to an earlier process matches none.
-	r := &Relay[Q, A]{questions: questions, answers: answers, self: self, net: net, changes: changes, serve: serve, serial: net.Life(), waiting: make(map[uint64]chan<- A)}
+	r := &Relay[Q, A]{requests: requests, responses: responses, self: self, net: net, changes: changes, serve: serve, serial: net.Life(), waiting: make(map[uint64]chan<- A)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	net.Handle(r.questions, r.onQuestion)
-	net.Handle(r.answers, r.onAnswer)
+	requests.Handle(net, r.handleRequest)
+	responses.Handle(net, r.handleResponse)
 	return r
 }
 
@@ -94,7 +94,7 @@ func (r *Relay[Q, A]) Ask(ctx context.Context, node int32, q Q, leads func() boo
 	r.mu.Unlock()
 	defer r.take(envelopeOf(&q).Serial)
 	changed := r.changes.Wait()
-	r.send(node, r.questions, q)
+	r.requests.Send(r.net, q, node)
 	for leads() {
 		select {
 		case a := <-answered:
@@ -128,25 +128,13 @@ func (r *Relay[Q, A]) take(serial uint64) chan<- A {
 	return answered
 }
 
-func (r *Relay[Q, A]) send(node int32, kind byte, message any) {
-	payload, err := json.Marshal(message)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode a relayed message: %v", err)) // plain numbers and strings
-	}
-	r.net.Send(node, kind, payload)
-}
-
-func (r *Relay[Q, A]) onQuestion(from int32, payload []byte) ([]byte, error) {
-	var q Q
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, fmt.Errorf("question of node %d: %w", from, err)
-	}
+// handleRequest serves a peer's request on another goroutine, and sends the response with the same serial.
+func (r *Relay[Q, A]) handleRequest(from int32, request Q) {
 	r.Go(func(ctx context.Context) {
-		a := r.serve(ctx, q)
-		envelopeOf(&a).Serial = envelopeOf(&q).Serial
-		r.send(from, r.answers, a)
+		response := r.serve(ctx, request)
+		envelopeOf(&response).Serial = envelopeOf(&request).Serial
+		r.responses.Send(r.net, response, from)
 	})
-	return nil, nil
 }
 
 // Go runs f with a timeout, on a goroutine that Close waits for. It reports false if the relay is closed.
@@ -164,13 +152,10 @@ func (r *Relay[Q, A]) Go(f func(context.Context)) bool {
 	return true
 }
 
-func (r *Relay[Q, A]) onAnswer(from int32, payload []byte) ([]byte, error) {
-	var a A
-	if err := json.Unmarshal(payload, &a); err != nil {
-		return nil, fmt.Errorf("answer of node %d: %w", from, err)
+// handleResponse passes a response to the call of Ask that waits for it, if there still is one.
+func (r *Relay[Q, A]) handleResponse(_ int32, response A) {
+	waiter := r.take(envelopeOf(&response).Serial)
+	if waiter != nil {
+		waiter <- response
 	}
-	if answered := r.take(envelopeOf(&a).Serial); answered != nil {
-		answered <- a
-	}
-	return nil, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -24,6 +25,11 @@ const (
 	maxShareItems   = 500             // in one message
 	shareJobTimeout = 4 * time.Second // of a job that a client waits for
 	refusalInterval = time.Minute     // between two warnings
+)
+
+var (
+	shareRequestNotice  = peercall.JSONNotice[shareQuestion](peercall.KindShareRequest)
+	shareResponseNotice = peercall.JSONNotice[shareAnswer](peercall.KindShareResponse)
 )
 
 // shareQuestion has a group's commands or queries for one node. It can be repeated.
@@ -77,7 +83,7 @@ type shareLeaders struct {
 
 func newShareLeaders(g *Manager) *shareLeaders {
 	s := &shareLeaders{g: g}
-	s.relay = NewRelay(g.Self, g.Host.Net(), peers.KindShareQuestion, peers.KindShareAnswer, g.Changes, s.serve)
+	s.relay = NewRelay(g.Self, g.Host.Net(), shareRequestNotice, shareResponseNotice, g.Changes, s.serve)
 	return s
 }
 

@@ -2,19 +2,20 @@ package delivery
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
-// A node sends all of its claims to all peers when they change, and repeats that while it has any. The
-// message is a JSON list of notices, and the reply says for each whether its member is busy at that peer. It
-// goes on to say for each whether the member is overdue there.
+// claimsCall replaces the sender's claims at a peer. A node calls all peers when its claims change, and repeats
+// that while it has any. For n notices, the response has 2n values: first whether each member is busy at the
+// peer, and then whether each is overdue there.
+var claimsCall = peercall.JSONCall[[]notice, []bool](peercall.KindShareClaims)
+
 const (
 	minClaimPause = 5 * time.Millisecond // between messages; it doubles up to sweepInterval
 	claimTimeout  = time.Second
@@ -35,8 +36,7 @@ type notice struct {
 type Peers interface {
 	// Up lists the nodes that can take claims now.
 	Up() []int32
-	// Call has a node's HandleClaims reply to a message.
-	Call(ctx context.Context, node int32, msg []byte) ([]byte, error)
+	peercall.Caller
 }
 
 func (s *Service) peers() []int32 {
@@ -46,30 +46,31 @@ func (s *Service) peers() []int32 {
 	return s.opts.Peers.Up()
 }
 
-// HandleClaims replaces a peer's claims by those in its message.
-func (s *Service) HandleClaims(from int32, msg []byte) ([]byte, error) {
-	var notices []notice
-	if err := json.Unmarshal(msg, &notices); err != nil {
-		return nil, fmt.Errorf("claims of node %d: %w", from, err)
-	}
-	next := peerClaims{map[member]notice{}, time.Now()}
+// Listen handles the peers' claims. It is called before the network starts.
+func (s *Service) Listen(net peercall.Receiver) { claimsCall.Handle(net, s.handleClaims) }
+
+// handleClaims replaces a peer's claims, and wakes the groups of the members that it no longer claims.
+func (s *Service) handleClaims(from int32, notices []notice) ([]bool, error) {
+	current := peerClaims{members: map[member]notice{}, heard: time.Now()}
 	for _, n := range notices {
 		if !n.Lapsed {
-			next.members[n.member] = n
+			current.members[n.member] = n
 		}
 	}
-	for m := range s.claims.replace(from, next) {
-		if _, kept := next.members[m]; !kept {
+	previous := s.claims.replace(from, current)
+	for m := range previous {
+		if _, ok := current.members[m]; !ok {
 			s.wake(m.Group)
 		}
 	}
-	reply := make([]bool, 2*len(notices))
+
+	response := make([]bool, 2*len(notices))
 	for i, n := range notices {
 		busy, overdue := s.work(n.member)
-		reply[i] = busy || s.claims.leaving(n.member)
-		reply[len(notices)+i] = overdue
+		response[i] = busy || s.claims.leaving(n.member)
+		response[len(notices)+i] = overdue
 	}
-	return json.Marshal(reply)
+	return response, nil
 }
 
 func (cs *claims) replace(node int32, next peerClaims) (before map[member]notice) {
@@ -104,18 +105,21 @@ func (cs *claims) listOwn() []*claim {
 	return slices.Collect(maps.Values(cs.own))
 }
 
-func (cs *claims) encode(own []*claim) []byte {
+// describe returns a notice for each of this node's claims.
+func (cs *claims) describe(own []*claim) []notice {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	notices := make([]notice, len(own))
 	for i, c := range own {
 		notices[i] = notice{
-			member: c.member, New: time.Since(c.made) < unusedClaimLife, Delivering: time.Since(c.deliveredAt) < unusedClaimLife,
-			Lapsed: c.lapsed.Load() || c.suspended.Load(), AskOverdue: true,
+			member:     c.member,
+			New:        time.Since(c.made) < unusedClaimLife,
+			Delivering: time.Since(c.deliveredAt) < unusedClaimLife,
+			Lapsed:     c.lapsed.Load() || c.suspended.Load(),
+			AskOverdue: true,
 		}
 	}
-	msg, _ := json.Marshal(notices) // it has only strings and booleans
-	return msg
+	return notices
 }
 
 // settle stores the verdict of all nodes on a claim, and reports whether that has suspended it. A member that
@@ -167,7 +171,7 @@ func (s *Service) exchangeClaims(ctx context.Context) {
 }
 
 func (s *Service) announce(ctx context.Context, own []*claim) {
-	replies := s.askPeers(ctx, own)
+	replies := s.sendClaims(ctx, own)
 	missing := func(reply []bool) bool { return len(reply) != 2*len(own) }
 	for i, c := range own {
 		if !slices.ContainsFunc(replies, missing) {
@@ -191,20 +195,22 @@ func (s *Service) announce(ctx context.Context, own []*claim) {
 	}
 }
 
-// askPeers returns each peer's reply, or nil in its place.
-func (s *Service) askPeers(ctx context.Context, own []*claim) [][]bool {
+// sendClaims sends this node's claims to all peers at once. It returns each peer's response, or nil in its place.
+func (s *Service) sendClaims(ctx context.Context, own []*claim) [][]bool {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	msg, nodes := s.claims.encode(own), s.peers()
-	replies := make([][]bool, len(nodes))
+	notices := s.claims.describe(own)
+	nodes := s.peers()
+	responses := make([][]bool, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {
 		calls.Go(func() {
-			if reply, err := s.opts.Peers.Call(ctx, node, msg); err != nil || json.Unmarshal(reply, &replies[i]) != nil {
-				replies[i] = nil
+			response, err := claimsCall.Do(ctx, s.opts.Peers, node, notices)
+			if err == nil {
+				responses[i] = response
 			}
 		})
 	}
 	calls.Wait()
-	return replies
+	return responses
 }

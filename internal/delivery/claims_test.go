@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -20,11 +22,13 @@ type link struct {
 
 func (l link) Up() []int32 { return []int32{l.to.claims.self} }
 
-func (l link) Call(_ context.Context, _ int32, msg []byte) ([]byte, error) {
+func (l link) Call(_ context.Context, _ int32, _ raftnet.Class, kind byte, msg []byte) ([]byte, error) {
 	if l.cut.Load() {
 		return nil, errors.New("the link is cut")
 	}
-	return l.to.HandleClaims(l.from.claims.self, msg)
+	net := &peertest.Loopback{From: l.from.claims.self}
+	l.to.Listen(net)
+	return net.Deliver(kind, msg)
 }
 
 // newPair returns nodes 1 and 2, with three records each. The given numbers of them have one delivery left.

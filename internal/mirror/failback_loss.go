@@ -60,7 +60,8 @@ func (s *Service) deletedAt(ctx context.Context, client *kgo.Client, topics []st
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	nodes := onAllNodes(s, func(node int32) logStarts {
-		if o, err := call(ctx, s, node, peers.KindMirrorRequest, request{Starts: topics}, s.respond); err == nil && o != nil {
+		o := s.observeAt(ctx, node, request{Starts: topics})
+		if o != nil {
 			return o.Starts
 		}
 		return nil

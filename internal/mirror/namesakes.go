@@ -40,7 +40,8 @@ func (s *Service) gatherCopies(ctx context.Context, topics []string) []copiedEnd
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	return onAllNodes(s, func(node int32) copiedEnds {
-		if o, err := call(ctx, s, node, peers.KindMirrorRequest, request{Copies: topics}, s.respond); err == nil && o != nil {
+		o := s.observeAt(ctx, node, request{Copies: topics})
+		if o != nil {
 			return o.Copied
 		}
 		return nil

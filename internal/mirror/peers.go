@@ -1,30 +1,30 @@
 package mirror
 
 import (
-	"bytes"
-	"compress/flate"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/mirror/recopy"
 	"github.com/raftsman/raftsman/internal/mirror/report"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
-const (
-	peerTimeout = 3 * time.Second
-	// maxMessage bounds a decompressed message. 100,000 halted partitions with the longest names fit.
-	maxMessage = 128 << 20
+const peerTimeout = 3 * time.Second
+
+// The messages are compressed. Reports are repetitive, so 100,000 of them fit into one.
+var (
+	// progressCall's request is a mirror's name.
+	progressCall = peercall.NewCall(peercall.KindMirrorProgress, peercall.CompressedJSON[string](), peercall.CompressedJSON[progress]())
+	observeCall  = peercall.NewCall(peercall.KindMirrorRequest, peercall.CompressedJSON[request](), peercall.CompressedJSON[*observation]())
+	recopyCall   = peercall.NewCall(peercall.KindMirrorRecopy, peercall.CompressedJSON[recopyMessage](), peercall.CompressedJSON[map[int]recopy.Partition]())
 )
 
-// A request is the message of peers.KindMirrorRequest.
+// A request for an observation has one of its fields set.
 type request struct {
 	Observe string          `json:"observe,omitempty"` // asks the controller what it knows of this mirror
 	Probe   *cluster.Mirror `json:"probe,omitempty"`   // asks a node for the SourceError that it meets
@@ -35,49 +35,29 @@ type request struct {
 // progress has the partitions that one node leads, by local topic id.
 type progress map[string][]report.Partition
 
-var compressors = sync.Pool{New: func() any {
-	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
-	return w
-}}
-
-// encode returns compressed JSON. Reports are repetitive, so 100,000 of them fit into one message.
-func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	w := compressors.Get().(*flate.Writer)
-	defer compressors.Put(w)
-	w.Reset(&b)
-	err := errors.Join(json.NewEncoder(w).Encode(v), w.Close())
-	return b.Bytes(), err
+// listen handles the peers' calls. It is called before the network starts.
+func (s *Service) listen(net peercall.Receiver) {
+	progressCall.Handle(net, func(_ int32, mirror string) (progress, error) {
+		return s.localProgress(mirror), nil
+	})
+	observeCall.Handle(net, func(_ int32, req request) (*observation, error) {
+		return s.respond(req), nil
+	})
+	recopyCall.Handle(net, func(_ int32, msg recopyMessage) (map[int]recopy.Partition, error) {
+		return s.localRecopy(msg), nil
+	})
 }
 
-func decode[T any](msg []byte) (v T, err error) {
-	err = json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(msg)), maxMessage)).Decode(&v)
-	return v, err
-}
-
-func handler[Req, Resp any](serve func(Req) Resp) func(int32, []byte) ([]byte, error) {
-	return func(_ int32, msg []byte) ([]byte, error) {
-		req, err := decode[Req](msg)
-		if err != nil {
-			return nil, err
-		}
-		return encode(serve(req))
-	}
-}
-
-// call sends a request to a node. If that is this node, it calls serve instead.
-func call[Req, Resp any](ctx context.Context, s *Service, node int32, kind byte, req Req, serve func(Req) Resp) (resp Resp, _ error) {
+// observeAt runs respond on a node, which may be this one. It returns nil if the call fails.
+func (s *Service) observeAt(ctx context.Context, node int32, req request) *observation {
 	if node == s.opts.Self {
-		return serve(req), nil
+		return s.respond(req)
 	}
-	msg, err := encode(req)
-	if err == nil {
-		msg, err = s.opts.Net.Call(ctx, node, raftnet.Bulk, kind, msg)
-	}
+	observed, err := observeCall.Do(ctx, s.opts.Net, node, req)
 	if err != nil {
-		return resp, err
+		return nil
 	}
-	return decode[Resp](msg)
+	return observed
 }
 
 // onAllNodes runs f for all nodes at once, and returns the results in the order of their ids.
@@ -116,7 +96,10 @@ func (s *Service) gather(ctx context.Context, v *cluster.View, mirror string) ma
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	return mergeProgress(v, mirror, onAllNodes(s, func(node int32) progress {
-		led, _ := call(ctx, s, node, peers.KindMirrorProgress, mirror, s.localProgress) // its partitions count as unreported
+		if node == s.opts.Self {
+			return s.localProgress(mirror)
+		}
+		led, _ := progressCall.Do(ctx, s.opts.Net, node, mirror) // after a failure, its partitions count as unreported
 		return led
 	}))
 }
@@ -184,7 +167,8 @@ func (s *Service) observe(ctx context.Context, v *cluster.View, mirror string) o
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	if v.Winner != nil {
-		if o, err := call(ctx, s, v.Winner.Node, peers.KindMirrorRequest, request{Observe: mirror}, s.respond); err == nil && o != nil {
+		o := s.observeAt(ctx, v.Winner.Node, request{Observe: mirror})
+		if o != nil {
 			return *o
 		}
 	}
@@ -204,8 +188,9 @@ func (s *Service) CheckNodes(ctx context.Context, m cluster.Mirror) []report.Fin
 	defer cancel()
 	return slices.Concat(onAllNodes(s, func(node int32) []report.Finding {
 		subject := fmt.Sprintf("node %d", node)
-		switch o, err := call(ctx, s, node, peers.KindMirrorRequest, request{Probe: &m}, s.respond); {
-		case err != nil || o == nil:
+		o := s.observeAt(ctx, node, request{Probe: &m})
+		switch {
+		case o == nil:
 			return []report.Finding{finding(report.Warning, "node-unchecked", subject, "the node does not respond, so its access to the source was not checked")}
 		case o.SourceError != "":
 			return []report.Finding{finding(report.Error, "node-cannot-copy", subject, "%s", o.SourceError)}

@@ -18,7 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// recopyMessage is the message of peers.KindMirrorRecopy. A node empties the targets that have a halt, and
+// recopyMessage is the request of recopyCall. A node empties the targets that have a halt, and
 // describes the ones that it leads, by their position.
 type recopyMessage struct {
 	Mirror  string          `json:"mirror"`
@@ -92,10 +92,14 @@ func (s *Service) askLeaders(ctx context.Context, v *cluster.View, msg recopyMes
 	for i, t := range msg.Targets {
 		all[i] = recopy.Partition{Target: t, TopicID: v.Topics.Get(t.Topic).ID, Refused: "no leader reports on it; see raftsman cluster health"}
 	}
-	for _, led := range onAllNodes(s, func(node int32) map[int]recopy.Partition {
-		led, _ := call(ctx, s, node, peers.KindMirrorRecopy, msg, s.localRecopy) // its partitions count as unreported
+	responses := onAllNodes(s, func(node int32) map[int]recopy.Partition {
+		if node == s.opts.Self {
+			return s.localRecopy(msg)
+		}
+		led, _ := recopyCall.Do(ctx, s.opts.Net, node, msg) // after a failure, its partitions count as unreported
 		return led
-	}) {
+	})
+	for _, led := range responses {
 		for i, p := range led {
 			if i >= 0 && i < len(all) && p.TopicID == all[i].TopicID && p.Epoch > all[i].Epoch {
 				all[i] = p

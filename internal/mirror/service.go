@@ -79,9 +79,7 @@ type Service struct {
 // New registers the service's handlers, so the network must not have started.
 func New(opts Options) *Service {
 	s := &Service{opts: opts}
-	opts.Net.Handle(peers.KindMirrorProgress, handler(s.localProgress))
-	opts.Net.Handle(peers.KindMirrorRequest, handler(s.respond))
-	opts.Net.Handle(peers.KindMirrorRecopy, handler(s.localRecopy))
+	s.listen(opts.Net)
 	return s
 }
 

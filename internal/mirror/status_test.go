@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 func viewWith(partitions int32) *cluster.View {
@@ -81,11 +82,11 @@ func TestProgressOfManyPartitions(t *testing.T) {
 		all[i] = copying(int64(i)*987_654_321, 1)
 		all[i].Partition = int32(i)
 	}
-	msg, err := encode(progress{"L": all})
+	msg, err := peercall.CompressedJSON[progress]().Encode(progress{"L": all})
 	if t.Logf("%d bytes", len(msg)); err != nil || len(msg) > 4<<20 {
 		t.Fatalf("the message is too large, or failed: %v", err)
 	}
-	got, err := decode[progress](msg)
+	got, err := peercall.CompressedJSON[progress]().Decode(msg)
 	v := viewWith(n)
 	if r := describe(v, "m", mergeProgress(v, "m", []progress{got}), observation{}, false); err != nil || r.Lag == nil || *r.Lag != n {
 		t.Fatalf("got %+v, %v", r.Summary, err)
@@ -95,10 +96,10 @@ func TestProgressOfManyPartitions(t *testing.T) {
 func FuzzProgress(f *testing.F) {
 	f.Add([]byte(`{"L":[{"partition":-1},{"partition":2},{"partition":1,"state":"promoted"}]}`))
 	f.Fuzz(func(t *testing.T, msg []byte) {
-		if compressed, err := encode(json.RawMessage(msg)); err == nil {
+		if compressed, err := peercall.CompressedJSON[json.RawMessage]().Encode(msg); err == nil {
 			msg = compressed
 		}
-		got, _ := decode[progress](msg)
+		got, _ := peercall.CompressedJSON[progress]().Decode(msg)
 		v := viewWith(2)
 		if r := describe(v, "m", mergeProgress(v, "m", []progress{got}), observation{}, true); len(r.Topics[0].Partitions) != 2 {
 			t.Fatalf("got %+v", r)

@@ -1,7 +1,9 @@
 // Package raftnet carries the messages of all raft groups of a node over a few
 // TCP connections per pair of nodes. [Net] is the node's network; [Transport]
 // is one group's raft.Transport on it. Pings and messages between nodes that
-// belong to no group travel on the same connections.
+// belong to no group travel on the same connections. This package treats the
+// latter as bytes; package peercall lists them, gives them types, and says how
+// to add one.
 //
 // The listener takes 256 handshakes at a time, 64 from one address, for 5 s each.
 //
@@ -59,7 +61,7 @@
 //
 //	1 AppendEntries    4 TimeoutNow         7 beats: AppendEntries without entries, of many groups
 //	2 RequestVote      5 InstallSnapshot    8 mark: era u64, run u64, position u64; in both directions
-//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)    64..255 of the user, see Net.Handle
+//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)    64..255 see Net.Handle and package peercall
 //
 // An error reply holds a code u8 and a text (the rest). Payloads of requests
 // begin with raft's protocol version u8; "rest" runs to the frame's end:

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -82,13 +82,11 @@ func (r *Manager) Retry(replica uint64) {
 	r.update(f.raftGroup(), func(g *groupState) { g.failedAt = time.Time{} })
 }
 
-// handleHeld serves Held to a peer.
-func (r *Manager) handleHeld(from int32, msg []byte) ([]byte, error) {
-	var asked cluster.RaftGroupRef
-	if err := json.Unmarshal(msg, &asked); err != nil {
-		return nil, fmt.Errorf("the raft group that node %d asks for: %w", from, err)
-	}
-	return json.Marshal(r.Held(r.view(), asked))
+// HeldCall returns the result of Manager.Held on another node.
+var HeldCall = peercall.JSONCall[cluster.RaftGroupRef, []uint64](peercall.KindHeld)
+
+func (r *Manager) handleHeld(_ int32, ref cluster.RaftGroupRef) ([]uint64, error) {
+	return r.Held(r.view(), ref), nil
 }
 
 // Held returns the replicas of a raft group on this node's disk, except quarantined and stateless ones.

@@ -1,14 +1,14 @@
 package replica
 
 import (
-	"encoding/json"
-	"fmt"
+	"context"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -26,8 +26,10 @@ type replicaTopic struct {
 	topicID string
 }
 
-// deletionRequest asks whether a node has removed all these partitions of a topic from a shard. The
-// response is true or false.
+// deletionCall returns whether a node has removed all the requested partitions from a shard, and lacks their topic.
+var deletionCall = peercall.JSONCall[deletionRequest, bool](peercall.KindDeletion)
+
+// A deletionRequest names a topic's partitions in a shard.
 type deletionRequest struct {
 	Shard   int32    `json:"shard"`
 	TopicID string   `json:"topic_id"`
@@ -51,22 +53,20 @@ func topicAbsent(v *cluster.View, topicID string) bool {
 	return !exists && v.Source == cluster.SourceEtcd && v.Frozen == ""
 }
 
-// confirmDeletions asks peers about the topics in this node's shards that have neither a key nor a
-// tombstone. call sends a request to a node's handleDeletion.
-func (r *Manager) confirmDeletions(v *cluster.View, call func(node int32, msg []byte) ([]byte, error)) {
+// confirmDeletions queries peers about the topics in this node's shards that have neither a key nor a
+// tombstone. It marks a topic as deleted once one peer confirms that. After a failure, the next check tries again.
+func (r *Manager) confirmDeletions(ctx context.Context, v *cluster.View, net peercall.Caller) {
 	if v.Level.Level < featurelevel.Merges {
 		return
 	}
 	for key, req := range r.unexplainedTopics(v) {
-		confirms := func(peer cluster.Replica) (removed bool) {
-			if _, up := v.Nodes[peer.Node]; !up || peer.Node == r.self {
+		confirms := func(peer cluster.Replica) bool {
+			_, up := v.Nodes[peer.Node]
+			if !up || peer.Node == r.self {
 				return false
 			}
-			msg, err := json.Marshal(req)
-			if err == nil {
-				msg, err = call(peer.Node, msg)
-			}
-			return err == nil && json.Unmarshal(msg, &removed) == nil && removed // otherwise the next check asks again
+			removed, err := deletionCall.Do(ctx, net, peer.Node, req)
+			return err == nil && removed
 		}
 		if topicAbsent(v, key.topicID) && slices.ContainsFunc(v.Shards[req.Shard].Replicas, confirms) {
 			r.log.Info("a peer has confirmed the deletion of a topic whose tombstone has expired", "shard", req.Shard, "replica", key.replica, "topic_id", key.topicID)
@@ -111,15 +111,11 @@ func (r *Manager) unexplainedTopics(v *cluster.View) map[replicaTopic]deletionRe
 	return requests
 }
 
-// handleDeletion serves a peer's deletionRequest.
-func (r *Manager) handleDeletion(from int32, msg []byte) ([]byte, error) {
-	var req deletionRequest
-	if err := json.Unmarshal(msg, &req); err != nil {
-		return nil, fmt.Errorf("the partitions that node %d asks about: %w", from, err)
-	}
+// handleDeletion reports whether an open shard here has removed the partitions because their topic was deleted.
+func (r *Manager) handleDeletion(_ int32, req deletionRequest) (bool, error) {
 	removed := slices.ContainsFunc(r.openShards(), func(s *shardReplica) bool {
 		return s.RaftGroup.Shard() == req.Shard && s.shard.HasRemoved(req.Slots)
 	})
 	// The view is read last: if a split has removed the partitions, it has their topic by now.
-	return json.Marshal(removed && topicAbsent(r.view(), req.TopicID))
+	return removed && topicAbsent(r.view(), req.TopicID), nil
 }

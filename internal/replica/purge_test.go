@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -162,8 +163,10 @@ func TestMissedDeletionNeedsConfirmation(t *testing.T) {
 			Source: v.Source, Level: v.Level, Topics: v.Topics, Nodes: map[int32]cluster.Node{2: {}},
 			Shards: map[int32]cluster.RaftGroup{1: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2}}}}},
 		}
+		net := new(peertest.Loopback)
+		deletionCall.Handle(net, peer.r.handleDeletion)
 		ask := func() {
-			late.r.confirmDeletions(withPeer, peer.r.handleDeletion)
+			late.r.confirmDeletions(t.Context(), withPeer, net)
 			late.reconcile()
 		}
 		withBig := peer.view.Load()

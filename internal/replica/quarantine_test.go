@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -240,12 +239,9 @@ func TestRecoveryOfBeforeARestore(t *testing.T) {
 	for told, want := range map[[2]int64]bool{{1, 9}: false, {2, 3}: false, {2, 4}: true, {3, 1}: true} {
 		n := &Reporter{ReporterOptions: ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
 			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, abandoned: make(map[uint64]uint64)}}}
-		msg, err := json.Marshal(recoveredMessage{[]recoveredRecord{{RaftGroupRef: loneGroup.Ref(), Epoch: told[0], Generation: told[1], GivenUp: []uint64{71}, Into: 105}}})
-		if err == nil {
-			_, err = n.handleRecovered(2, msg)
-		}
-		if retired := n.Replicas.abandoned[71] == 105; err != nil || retired != want {
-			t.Errorf("told of a recovery at %v: given up %t, %v", told, retired, err)
+		n.handleRecovered(2, recoveredMessage{[]recoveredRecord{{RaftGroupRef: loneGroup.Ref(), Epoch: told[0], Generation: told[1], GivenUp: []uint64{71}, Into: 105}}})
+		if retired := n.Replicas.abandoned[71] == 105; retired != want {
+			t.Errorf("told of a recovery at %v: given up %t", told, retired)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -91,9 +90,7 @@ func (f *Remover) Run(ctx context.Context) {
 func (f *Remover) confirmDeletions(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	f.Replicas.confirmDeletions(f.Store.View(), func(node int32, msg []byte) ([]byte, error) {
-		return f.Host.Net().Call(ctx, node, raftnet.Control, peers.KindDeletion, msg)
-	})
+	f.Replicas.confirmDeletions(ctx, f.Store.View(), f.Host.Net())
 }
 
 // replaced is an open replica that its raft group's placement does not name.

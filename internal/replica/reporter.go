@@ -2,8 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,8 +10,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+var (
+	holdsNotice     = peercall.JSONNotice[[]uint64](peercall.KindHolds) // replica ids
+	recoveredNotice = peercall.JSONNotice[recoveredMessage](peercall.KindRecovered)
 )
 
 // ReporterOptions configure a Reporter.
@@ -44,10 +48,10 @@ type Reporter struct {
 func NewReporter(opts ReporterOptions) *Reporter {
 	rep := &Reporter{ReporterOptions: opts, lost: make(chan struct{}, 1)}
 	net := opts.Host.Net()
-	net.Handle(peers.KindHolds, rep.handleHolds)
-	net.Handle(peers.KindRecovered, rep.handleRecovered)
-	net.Handle(peers.KindHeld, opts.Replicas.handleHeld)
-	net.Handle(peers.KindDeletion, opts.Replicas.handleDeletion)
+	holdsNotice.Handle(net, opts.Peers.NoteHolds)
+	recoveredNotice.Handle(net, rep.handleRecovered)
+	HeldCall.Handle(net, opts.Replicas.handleHeld)
+	deletionCall.Handle(net, opts.Replicas.handleDeletion)
 	net.Watch(func(ev raftnet.PeerEvent) {
 		if ev.Restarted || !ev.Up {
 			select {
@@ -120,58 +124,39 @@ func (rep *Reporter) sendHolds(to ...int32) {
 			ids = append(ids, f.Replica)
 		}
 	}
-	if len(ids) == 0 {
-		return
+	if len(ids) > 0 {
+		holdsNotice.Send(rep.Host.Net(), ids, to...)
 	}
-	msg, err := json.Marshal(ids)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode replica ids: %v", err)) // plain numbers
-	}
-	for _, peer := range to {
-		rep.Host.Net().Send(peer, peers.KindHolds, msg)
-	}
-}
-
-func (rep *Reporter) handleHolds(from int32, msg []byte) ([]byte, error) {
-	var ids []uint64
-	if err := json.Unmarshal(msg, &ids); err != nil {
-		return nil, fmt.Errorf("replicas of node %d: %w", from, err)
-	}
-	rep.Peers.NoteHolds(from, ids)
-	return nil, nil
 }
 
 // sendRecovered sends peers the replicas that unclean recoveries have abandoned.
 func (rep *Reporter) sendRecovered(to ...int32) {
 	var records []recoveredRecord
 	for g := range rep.Store.View().RaftGroups() {
-		if g.Recovered != nil {
-			records = append(records, recoveredRecord{g.ID.Ref(), g.Epoch, g.Generation, g.Recovered.GivenUp, g.Recovered.Into})
+		if g.Recovered == nil {
+			continue
 		}
+		records = append(records, recoveredRecord{
+			RaftGroupRef: g.ID.Ref(),
+			Epoch:        g.Epoch,
+			Generation:   g.Generation,
+			GivenUp:      g.Recovered.GivenUp,
+			Into:         g.Recovered.Into,
+		})
 	}
 	for part := range slices.Chunk(records, maxRecovered) {
-		msg, err := json.Marshal(recoveredMessage{part})
-		if err != nil {
-			panic(fmt.Sprintf("BUG: encode recovered partitions: %v", err)) // plain numbers and strings
-		}
-		for _, peer := range to {
-			rep.Host.Net().Send(peer, peers.KindRecovered, msg)
-		}
+		recoveredNotice.Send(rep.Host.Net(), recoveredMessage{Partitions: part}, to...)
 	}
 }
 
 // handleRecovered quarantines the replicas that a peer reports as abandoned.
-func (rep *Reporter) handleRecovered(from int32, msg []byte) ([]byte, error) {
-	var m recoveredMessage
-	if err := json.Unmarshal(msg, &m); err != nil {
-		return nil, fmt.Errorf("recovered partitions from node %d: %w", from, err)
-	}
-	for _, rec := range m.Partitions {
-		if rep.Replicas.noteAbandoned(rep.Store.View(), rec) {
+func (rep *Reporter) handleRecovered(_ int32, message recoveredMessage) {
+	for _, record := range message.Partitions {
+		marked := rep.Replicas.noteAbandoned(rep.Store.View(), record)
+		if marked {
 			rep.Rescan()
 		}
 	}
-	return nil, nil
 }
 
 // refreshInSync tells the peers which replicas are in sync, where it changed.

@@ -9,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -26,7 +27,7 @@ func TestStatusWhileOpened(t *testing.T) {
 		}
 	}()
 	n := &Reporter{ReporterOptions: ReporterOptions{Self: 1, Replicas: l.r}}
-	n.Leaders = peers.NewLeaders(1, func() []int32 { return nil }, func(int32, byte, []byte) {}, func([]peers.PartitionID) {}, l.r.log)
+	n.Leaders = peers.NewLeaders(1, func() []int32 { return nil }, new(peertest.Loopback), func([]peers.PartitionID) {}, l.r.log)
 	n.Leaders.Set(lonePartition, 71, 1, true)
 	moving := func() bool {
 		s, _ := n.Status(viewOf(before))
@@ -62,7 +63,7 @@ func TestReusedStatusFollowsChanges(t *testing.T) {
 	l, err := openLone(vfs.NewMem())
 	expect.NoError(t, err)
 	defer func() { expect.NoError(t, l.close()) }()
-	leaders := peers.NewLeaders(1, func() []int32 { return nil }, func(int32, byte, []byte) {}, func([]peers.PartitionID) {}, l.r.log)
+	leaders := peers.NewLeaders(1, func() []int32 { return nil }, new(peertest.Loopback), func([]peers.PartitionID) {}, l.r.log)
 	rep, v := &Reporter{ReporterOptions: ReporterOptions{Self: 1, Replicas: l.r, Leaders: leaders}}, viewOf(before)
 	status := func() cluster.NodeStatus { s, _ := rep.Status(v); return s }
 	for index := range int32(2000) {

@@ -155,7 +155,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	n.verifier = peers.NewLiveness(net)
 	n.onStop("liveness checks", quietly(n.verifier.Wait))
 	n.onStop("replication", n.host.Close)
-	n.leaders = peers.NewLeaders(id.NodeID, n.peers.Peers, net.Send, n.wakeFor, n.log)
+	n.leaders = peers.NewLeaders(id.NodeID, n.peers.Peers, net, n.wakeFor, n.log)
 	n.leaders.Listen(net)
 	n.onStop("leaders", n.leaders.Close)
 	return nil

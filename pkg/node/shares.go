@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/delivery"
 	"github.com/raftsman/raftsman/internal/delivery/deadletter"
 	"github.com/raftsman/raftsman/internal/kafka/backend"
@@ -20,7 +19,7 @@ func (n *Node) openShares() (err error) {
 		OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now,
 		Self: n.ID(), Peers: claimPeers{n.host.Net()},
 	})
-	n.host.Net().Handle(peers.KindShareClaims, n.delivery.HandleClaims)
+	n.delivery.Listen(n.host.Net())
 	n.deadLetters, err = deadletter.New(deadletter.Options{
 		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
 		Peers: n.peers, Gate: n.gate,
@@ -30,19 +29,15 @@ func (n *Node) openShares() (err error) {
 }
 
 // claimPeers implements delivery.Peers.
-type claimPeers struct{ net *raftnet.Net }
+type claimPeers struct{ *raftnet.Net }
 
 func (p claimPeers) Up() (nodes []int32) {
-	for _, l := range p.net.Links() {
-		if !l.Impaired && p.net.Level() >= featurelevel.Queues {
+	for _, l := range p.Links() {
+		if !l.Impaired && p.Level() >= featurelevel.Queues {
 			nodes = append(nodes, l.Node)
 		}
 	}
 	return nodes
-}
-
-func (p claimPeers) Call(ctx context.Context, node int32, msg []byte) ([]byte, error) {
-	return p.net.Call(ctx, node, raftnet.Bulk, peers.KindShareClaims, msg)
 }
 
 func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config map[string]string) error {

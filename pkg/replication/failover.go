@@ -101,7 +101,6 @@ func newFailover(h *Host) *failover {
 }
 
 func (f *failover) register() {
-	f.host.net.Handle(byte(kindOrphans), f.receive)
 	f.host.net.Watch(func(ev raftnet.PeerEvent) {
 		if ev.Up {
 			f.rises.Add(1)

@@ -192,14 +192,14 @@ func TestWhenAFollowerGivesUpItsLeader(t *testing.T) {
 			f.scan(false)
 			equal(t, tuple(f.lost.Load(), g.orphanedAt.Load() != nil, f.reports[20][20].logLast > 0), tuple(orphans, orphans > 0, orphans > 0))
 		}
-		fails(t, errOf(f.receive(1, message(20))))
+		fails(t, errOf(decodeOrphanReports(message(20))))
 		equal(t, f.orphaned(g, time.Now().Add(11*time.Second), f.aliveNow()), false)
 		equal(t, f.orphaned(g, time.Now().Add(13*time.Second), f.aliveNow()), true)
-		must(t, errOf(f.receive(1, message(20, 10, 1, 0, 0, 20, 30, 2, 0, 0)))) // from before its election, and from another replica
+		f.handleReports(1, message(20, 10, 1, 0, 0, 20, 30, 2, 0, 0)) // from before its election, and from another replica
 		f.restarted[3] = true
 		want(0)
 		for range 2 {
-			must(t, errOf(f.receive(1, message(20, 10, 2, 0, 0))))
+			f.handleReports(1, message(20, 10, 2, 0, 0))
 			equal(t, f.orphaned(g, time.Now().Add(doubt), f.aliveNow()), false)
 			want(1)
 			want(0) // the leader has answered the report

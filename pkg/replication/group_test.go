@@ -28,7 +28,7 @@ func TestLeadershipAsTheOwnerSeesIt(t *testing.T) {
 		must(t, g.VerifyTerm(2))
 		equal(t, errors.Is(g.VerifyTerm(1), raft.ErrNotLeader) && errors.Is(h.group[2].VerifyTerm(2), raft.ErrNotLeader), true)
 		equal(t, tuple(g.host.AskMembers(t.Context(), 1, 10, 20)), tuple(Confirmation{Term: 2, Index: 3, Members: []uint64{10, 20, 30}}, nil))
-		fails(t, errOf(h.group[2].confirm(10)), errOf(g.host.handleMembers(2, nil)), errOf(decodeConfirmation(make([]byte, 32))), errOf(decodeConfirmation(make([]byte, 41))))
+		fails(t, errOf(h.group[2].confirm(10)), errOf(decodeReplicaPair(nil)), errOf(decodeConfirmation(make([]byte, 32))), errOf(decodeConfirmation(make([]byte, 41))))
 		for id, want := range map[int32]bool{1: false, 2: true} {
 			equal(t, h.group[id].wasVoter.Load(), want) // only followers time their appends
 		}

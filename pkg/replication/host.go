@@ -142,10 +142,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	if err := h.registered.Register(cfg.Registerer, moveLimits{h}); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	h.handleStaging()
-	h.net.Handle(byte(kindMembers), h.handleMembers)
-	h.net.Handle(byte(kindReaders), h.handleReaders)
-	h.net.Handle(byte(kindInquiry), h.handleInquiry)
+	h.listen()
 	h.failover.register()
 	return h, nil
 }

@@ -2,8 +2,6 @@ package replication
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -11,8 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 const (
@@ -48,31 +44,34 @@ func (g *Group) testify() (t testimony, ok bool) {
 	return t, t.LastTerm > 0 || t.LastIndex == 0
 }
 
-// handleInquiry answers a list of replica ids with the testimonies of those that are open.
-func (h *Host) handleInquiry(_ int32, msg []byte) ([]byte, error) {
-	var asked []uint64
-	if err := json.Unmarshal(msg, &asked); err != nil {
-		return nil, fmt.Errorf("inquiry: %w", err)
-	}
-	answers := make(map[uint64]testimony)
-	for _, replica := range asked {
+// handleInquiry describes the logs of the requested replicas, if they are open here and readable. A
+// rolled-back replica that has a floor reports that, while its own log ends before it.
+func (h *Host) handleInquiry(_ int32, replicas []uint64) (map[uint64]testimony, error) {
+	response := make(map[uint64]testimony)
+	for _, replica := range replicas {
 		g, open := h.Group(replica)
 		if !open {
 			continue
 		}
-		rolledBack, isolated := g.RolledBack(), g.isolated() // before the log, which only gets better
+		// These two are read before the log, which only gets better.
+		rolledBack := g.RolledBack()
+		isolated := g.isolated()
 		t, ok := g.testify()
 		if !ok {
 			continue
 		}
-		if t.Isolated = isolated; rolledBack && !isolated {
-			if f := g.quarantine.floor.Load(); f.end.compare(t.end()) > 0 {
-				t.LastTerm, t.LastIndex, t.Voters = f.end.term, f.end.index, f.voters
+		t.Isolated = isolated
+		if rolledBack && !isolated {
+			floor := g.quarantine.floor.Load()
+			if floor.end.compare(t.end()) > 0 {
+				t.LastTerm = floor.end.term
+				t.LastIndex = floor.end.index
+				t.Voters = floor.voters
 			}
 		}
-		answers[replica] = t
+		response[replica] = t
 	}
-	return json.Marshal(answers)
+	return response, nil
 }
 
 // inquiry is what one rolled-back replica has learnt in one round.
@@ -245,7 +244,7 @@ func (r *inquirer) ask(ctx context.Context, replicas []uint64) map[uint64]testim
 	for node, ids := range byNode {
 		wg.Go(func() {
 			for part := range slices.Chunk(ids, inquiryBatch) {
-				answers, err := r.askNode(ctx, node, part)
+				answers, err := inquiryCall.Do(ctx, r.host.net, node, part)
 				if err != nil {
 					return // the next round asks again
 				}
@@ -257,17 +256,4 @@ func (r *inquirer) ask(ctx context.Context, replicas []uint64) map[uint64]testim
 	}
 	wg.Wait()
 	return all
-}
-
-func (r *inquirer) askNode(ctx context.Context, node int32, replicas []uint64) (answers map[uint64]testimony, err error) {
-	msg, err := json.Marshal(replicas)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := r.host.net.Call(ctx, node, raftnet.Bulk, byte(kindInquiry), msg)
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(reply, &answers)
-	return answers, err
 }

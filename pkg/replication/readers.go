@@ -1,9 +1,6 @@
 package replication
 
 import (
-	"encoding/binary"
-	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,33 +53,29 @@ func (g *Group) FollowCommits() {
 	if !ok || !g.readers.asked.CompareAndSwap(last, &leadershipAt{leadership{s.Leader, s.Term}, now}) {
 		return
 	}
-	msg := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, s.Leader), g.replica)
-	g.host.net.Send(node, byte(kindReaders), msg)
+	readersNotice.Send(g.host.net, replicaPair{leader: s.Leader, follower: g.replica}, node)
 }
 
-// handleReaders notes a follower that is read from.
-func (h *Host) handleReaders(from int32, msg []byte) ([]byte, error) {
-	if len(msg) != 16 {
-		return nil, errors.New("readers: message has the wrong length")
-	}
-	leader, follower := binary.BigEndian.Uint64(msg), binary.BigEndian.Uint64(msg[8:])
-	g, ok := h.Group(leader)
+// handleReaders notes that a follower has readers, for readersStay. It ignores a notice for a leader that
+// is not here, or from a node that does not hold the follower.
+func (h *Host) handleReaders(from int32, notice replicaPair) {
+	g, ok := h.Group(notice.leader)
 	if !ok {
-		return nil, fmt.Errorf("readers: replica %d is not here", leader)
+		return
 	}
-	if node, known := h.cfg.Resolver.NodeOf(follower); !known || node != from {
-		return nil, fmt.Errorf("readers: replica %d is not on node %d", follower, from)
+	node, known := h.cfg.Resolver.NodeOf(notice.follower)
+	if !known || node != from {
+		return
 	}
 	r := &g.readers
 	r.mu.Lock()
 	if r.until == nil {
 		r.until = make(map[uint64]time.Time)
 	}
-	r.until[follower] = time.Now().Add(readersStay)
+	r.until[notice.follower] = time.Now().Add(readersStay)
 	r.some.Store(true)
 	r.mu.Unlock()
 	g.tellReaders()
-	return nil, nil
 }
 
 // mayRest says whether followers that no commit waits for may get entries a moment late:

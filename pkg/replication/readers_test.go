@@ -13,7 +13,9 @@ func TestFollowerWithReadersLearnsOfCommitsAtOnce(t *testing.T) {
 			pass(5 * moment)
 			equal(t, tuple(g.LastIndex()-reader.AppliedIndex(), g.mayRest()), "[0 false]")
 		}
-		fails(t, errOf(g.host.handleReaders(2, nil)), errOf(g.host.handleReaders(2, message(11, 20))), errOf(g.host.handleReaders(3, message(10, 20))))
+		g.host.handleReaders(2, replicaPair{leader: 11, follower: 20})
+		g.host.handleReaders(3, replicaPair{leader: 10, follower: 20})
+		equal(t, g.mayRest(), true) // both are ignored
 		reader.FollowCommits()
 		told()
 		h.net.slow(1, 3, time.Millisecond)

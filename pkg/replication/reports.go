@@ -2,8 +2,6 @@ package replication
 
 import (
 	"cmp"
-	"encoding/binary"
-	"errors"
 	"maps"
 	"time"
 )
@@ -23,14 +21,14 @@ const (
 	// reportTTL: older reports do not count.
 	reportTTL = 1500 * time.Millisecond
 
-	reportSize = 5 * 8
 	// reportBatch is how many share a message: votes go the same way.
 	reportBatch = 4096
 )
 
-// report tells the other replicas of each group, in few messages for each node.
+// report sends each leaderless replica's report to the other replicas of its group, in few messages for
+// each node. A lost message does no harm, because reports are repeated.
 func (f *failover) report(orphans []*orphan, now time.Time) {
-	messages := make(map[int32][]byte)
+	byNode := make(map[int32]orphanReports)
 	for _, o := range orphans {
 		r := report{term: o.g.raft.CurrentTerm(), at: now}
 		switch {
@@ -41,61 +39,63 @@ func (f *failover) report(orphans []*orphan, now time.Time) {
 			r.logTerm, r.logLast = o.g.votingEnd()
 		}
 		f.store(o.g.replica, o.g.replica, r)
-		for to, at := range f.audience(o.g, r, now) {
-			msg := messages[at]
-			for _, v := range [...]uint64{to, o.g.replica, r.term, r.logTerm, r.logLast} {
-				msg = binary.BigEndian.AppendUint64(msg, v)
+		for replica, node := range f.audience(o.g, r, now) {
+			list := byNode[node].append(orphanReport{to: replica, from: o.g.replica, term: r.term, logTerm: r.logTerm, logLast: r.logLast})
+			if list.len() >= reportBatch {
+				orphansNotice.Send(f.host.net, list, node)
+				list = nil
 			}
-			if len(msg) >= reportBatch*reportSize {
-				f.host.net.Send(at, byte(kindOrphans), msg)
-				msg = nil
-			}
-			messages[at] = msg
+			byNode[node] = list
 		}
 	}
-	for at, msg := range messages {
-		if len(msg) > 0 {
-			f.host.net.Send(at, byte(kindOrphans), msg) // if it gets lost there will be another
+	for node, list := range byNode {
+		if list.len() > 0 {
+			orphansNotice.Send(f.host.net, list, node)
 		}
 	}
 }
 
-func (f *failover) receive(node int32, msg []byte) ([]byte, error) {
-	if len(msg)%reportSize != 0 {
-		return nil, errors.New("orphans: message has the wrong length")
-	}
+// handleReports receives the reports of a node's leaderless replicas. A leader here responds with a
+// heartbeat. Any other replica stores the report for the next scan, which chooses a candidate.
+func (f *failover) handleReports(node int32, list orphanReports) {
 	now := time.Now()
-	scan, answered := false, false
-	for ; len(msg) > 0; msg = msg[reportSize:] {
-		var v [5]uint64
-		for i := range v {
-			v[i] = binary.BigEndian.Uint64(msg[8*i:])
-		}
-		g, here := f.host.Group(v[0])
+	var stored, responded bool
+	for i := range list.len() {
+		r := list.at(i)
+		g, here := f.host.Group(r.to)
 		if !here {
 			continue
 		}
 		if g.Status().Leading {
-			g.answerOrphan(v[1], v[2])
-			answered = true
+			g.answerOrphan(r.from, r.term)
+			responded = true
 			continue
 		}
-		if lead := *g.leadership.Load(); lead.leader == v[1] && v[2] >= lead.term {
-			// It says so itself. It may have said so just before it was elected.
-			if d := g.disowned.Load(); d == nil || d.of != lead || d.at.Before(g.raft.LastContact()) {
-				g.disowned.Store(&disowned{of: lead, at: now, pause: doubt})
-			}
-		}
-		f.store(v[0], v[1], report{v[2], v[3], v[4], now, node})
-		scan = true
+		g.noteIfFromLeader(r, now)
+		f.store(r.to, r.from, report{term: r.term, logTerm: r.logTerm, logLast: r.logLast, at: now, node: node})
+		stored = true
 	}
-	if answered {
+	if responded {
 		f.host.net.FlushBeats(node)
 	}
-	if scan {
+	if stored {
 		f.poke()
 	}
-	return nil, nil
+}
+
+// noteIfFromLeader notes when the replica that this one follows reports that it knows no leader. The
+// report may be from just before its election, so it counts only after the pause doubt. An earlier note
+// stays, unless the leader has made contact since.
+func (g *Group) noteIfFromLeader(r orphanReport, now time.Time) {
+	current := *g.leadership.Load()
+	if current.leader != r.from || r.term < current.term {
+		return
+	}
+	earlier := g.disowned.Load()
+	alreadyNoted := earlier != nil && earlier.of == current && !earlier.at.Before(g.raft.LastContact())
+	if !alreadyNoted {
+		g.disowned.Store(&disowned{of: current, at: now, pause: doubt})
+	}
 }
 
 func (f *failover) store(replica, from uint64, r report) {

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -148,9 +147,8 @@ func TestRolledBackLeaderRecoversStepByStep(t *testing.T) {
 		f := func(want testimony, rolledBack bool) {
 			t.Helper()
 			must(t, g.endQuarantine())
-			var got map[uint64]testimony
-			b, err := g.host.handleInquiry(2, []byte("[10,11]"))
-			must(t, errors.Join(err, json.Unmarshal(b, &got)))
+			got, err := g.host.handleInquiry(2, []uint64{10, 11})
+			must(t, err)
 			equal(t, got, map[uint64]testimony{10: want})
 			g.host.failover.scan(true)
 			equal(t, tuple(g.RolledBack(), g.raft.ReloadableConfig().HeartbeatTimeout == never), tuple(rolledBack, rolledBack))

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 var (
@@ -145,64 +144,38 @@ func (g *Group) Halted() error {
 	return nil
 }
 
-// stageMessage asks a replica to stage a manifest.
-type stageMessage struct {
-	replica, token, term uint64
-	end                  position // of the manifest
-	manifest             []byte
+// handleStage returns once the follower has all files of the leader's manifest.
+func (h *Host) handleStage(from int32, req stageRequest) (peercall.None, error) {
+	return peercall.None{}, h.stageFrom(from, req)
 }
 
-const stageHeader = 40 // bytes before the manifest
-
-func (m stageMessage) encode() []byte {
-	b := make([]byte, 0, stageHeader+len(m.manifest))
-	b = binary.BigEndian.AppendUint64(b, m.replica)
-	b = binary.BigEndian.AppendUint64(b, m.token)
-	b = binary.BigEndian.AppendUint64(b, m.term)
-	b = binary.BigEndian.AppendUint64(b, m.end.index)
-	b = binary.BigEndian.AppendUint64(b, m.end.term)
-	return append(b, m.manifest...)
-}
-
-func decodeStage(b []byte) (m stageMessage, err error) {
-	if len(b) < stageHeader {
-		return m, errors.New("stage: message is too short")
-	}
-	m.replica, m.token = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
-	m.term, m.manifest = binary.BigEndian.Uint64(b[16:]), b[stageHeader:]
-	m.end = position{binary.BigEndian.Uint64(b[24:]), binary.BigEndian.Uint64(b[32:])}
-	return m, nil
-}
-
-// handleStage runs on the follower, for as long as the staging lasts.
-func (h *Host) handleStage(from int32, msg []byte) ([]byte, error) {
-	m, err := decodeStage(msg)
-	if err != nil {
-		return nil, err
-	}
-	g, ok := h.Group(m.replica)
+// stageFrom fetches from a leader's node the files that a replica lacks. It refuses a leader of an earlier term.
+func (h *Host) stageFrom(from int32, req stageRequest) error {
+	g, ok := h.Group(req.replica)
 	if !ok {
-		return nil, fmt.Errorf("stage: replica %d is not here", m.replica)
+		return fmt.Errorf("stage: replica %d is not here", req.replica)
 	}
 	stager, ok := g.cfg.StateMachine.(Stager)
 	if !ok {
-		return nil, fmt.Errorf("stage: replica %d keeps no files", m.replica)
+		return fmt.Errorf("stage: replica %d keeps no files", req.replica)
 	}
-	if term := g.raft.CurrentTerm(); m.term < term {
-		return nil, fmt.Errorf("stage: a leader of term %d, but this replica is at term %d", m.term, term)
+	term := g.raft.CurrentTerm()
+	if req.term < term {
+		return fmt.Errorf("stage: a leader of term %d, but this replica is at term %d", req.term, term)
 	}
-	if g.holds(m.end.index, m.end.term) {
-		return nil, nil // the snapshot itself will be answered alike
+	if g.holds(req.end.index, req.end.term) {
+		return nil // the replica has that entry, and needs no snapshot
 	}
-	ctx, end, err := g.receiving.begin(h.ctx, m.term)
+	ctx, end, err := g.receiving.begin(h.ctx, req.term)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer end()
 	watch := h.stageMetrics.receive(g)
 	defer watch.end()
-	g.log.Info("fetching segments from the leader", "node", from, "term", m.term)
-	err = stager.Stage(ctx, m.manifest, h.fetchFrom(ctx, from, m.token, watch, h.throttleIn(g)), watch.progress)
+	g.log.Info("fetching segments from the leader", "node", from, "term", req.term)
+	fetch := h.fetchFrom(ctx, from, req.token, watch, h.throttleIn(g))
+	err = stager.Stage(ctx, req.manifest, fetch, watch.progress)
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
@@ -210,7 +183,7 @@ func (h *Host) handleStage(from int32, msg []byte) ([]byte, error) {
 		g.log.Warn("segment transfer was interrupted; keeping what has arrived", "node", from,
 			"staged_bytes", watch.done.Load(), "total_bytes", watch.total.Load(), "err", err)
 	}
-	return nil, err
+	return err
 }
 
 // progressEvery is the pause between log lines about one staging.
@@ -229,11 +202,8 @@ func (h *Host) throttleIn(g *Group) *rate.Limiter {
 // partition meanwhile, and never catch up.
 func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, throttle *rate.Limiter) Fetch {
 	part := func(file int64, p []byte, off int64) error {
-		msg := binary.BigEndian.AppendUint64(nil, token)
-		msg = binary.BigEndian.AppendUint64(msg, uint64(file))
-		msg = binary.BigEndian.AppendUint64(msg, uint64(off))
-		msg = binary.BigEndian.AppendUint32(msg, uint32(len(p)))
-		return h.fetchPart(ctx, node, msg, p, throttle)
+		req := fetchRequest{token: token, file: file, offset: off, length: uint32(len(p))}
+		return h.fetchPart(ctx, node, req, p, throttle)
 	}
 	return func(file int64, p []byte, off int64) (int, error) {
 		if off == 0 && throttle != nil && pace.Rate(throttle) == 0 {
@@ -262,25 +232,24 @@ func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *r
 }
 
 // fetchPart fills p with the response to a fetch request. If there is a throttle, it then waits for the
-// bytes that the leader has charged, or for all of them while the leader may be too old to say.
-func (h *Host) fetchPart(ctx context.Context, node int32, request, p []byte, throttle *rate.Limiter) error {
-	kind, size := kindFetch, len(p)
+// bytes that the leader has charged, or for all of them while the leader may be too old to report that.
+func (h *Host) fetchPart(ctx context.Context, node int32, req fetchRequest, p []byte, throttle *rate.Limiter) error {
+	part := chargedPart{charged: req.length}
+	var err error
 	if throttle != nil && h.net.Level() >= featurelevel.Merges {
-		kind, size = kindMoveFetch, len(p)+chargeLen
+		part, err = moveFetchCall.Do(ctx, h.net, node, req)
+	} else {
+		part.data, err = fetchCall.Do(ctx, h.net, node, req)
 	}
-	got, err := h.net.Call(ctx, node, raftnet.Bulk, byte(kind), request)
 	if err != nil {
 		return err
 	}
-	if len(got) != size {
+	if len(part.data) != len(p) {
 		return io.ErrUnexpectedEOF
 	}
-	charged := int64(copy(p, got))
+	copy(p, part.data)
 	if throttle == nil {
 		return nil
 	}
-	if kind == kindMoveFetch {
-		charged = min(charged, int64(binary.BigEndian.Uint32(got[len(p):])))
-	}
-	return h.awaitCharge(ctx, throttle, charged)
+	return h.awaitCharge(ctx, throttle, int64(min(part.charged, req.length)))
 }

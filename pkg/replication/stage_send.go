@@ -202,8 +202,8 @@ func (s *stageSender) round(ctx context.Context, manifest []byte, end position) 
 	r.idle = time.AfterFunc(stageIdle, func() { cancel(errIdle) })
 	defer r.idle.Stop()
 	token := g.host.sources.add(r)
-	msg := stageMessage{replica: s.peer, token: token, term: term, end: end, manifest: manifest}
-	_, err = g.host.net.Call(ctx, s.node, raftnet.Bulk, byte(kindStage), msg.encode())
+	req := stageRequest{replica: s.peer, token: token, term: term, end: end, manifest: manifest}
+	_, err = stageCall.Do(ctx, g.host.net, s.node, req)
 	g.host.sources.remove(token)
 	cause := context.Cause(ctx)
 	err = errors.Join(err, r.close())

@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 )
 
 // scripted is a Stager with one file, whose Stage the test supplies.
@@ -55,18 +57,20 @@ func TestSegmentTransfer(t *testing.T) {
 		h.propose("a")
 		refused(send(nil))
 		must(t, g.Snapshot())
+		var net peertest.Loopback
+		stageCall.Handle(&net, h.up[2].handleStage)
+		fetchCall.Handle(&net, host.handleFetch)
 		for _, msg := range [][]byte{nil, message(22, 1, 2, 3, 2), message(21, 1, 2, 3, 2), message(20, 1, 0, 3, 2)} {
-			fails(t, errOf(h.up[2].handleStage(1, msg)))
+			fails(t, errOf(net.Deliver(peercall.KindStage.Number, msg)))
 		}
-		must(t, errOf(h.up[2].handleStage(1, message(20, 1, 2, 1, 1)))) // it has that entry
+		must(t, errOf(net.Deliver(peercall.KindStage.Number, message(20, 1, 2, 1, 1)))) // it has that entry
 		refused(send(func(_ context.Context, fetch Fetch) error {
 			return errOf(fetch(0, make([]byte, 2), int64(len(m.file)-1)))
 		}))
 		equal(t, g.sending(time.Now()), false)
 		equal(t, tuple(send(func(_ context.Context, fetch Fetch) error {
 			for _, msg := range [][]byte{nil, message(1, 0, 0, 1<<32)[:28], message(2, 0, 0, 0)[:28], message(2, 0, 1<<63, 1<<32)[:28], message(2, 0, 0, (fetchBytes+1)<<32)[:28]} {
-				_, _, err := host.handleFetch(msg)
-				fails(t, err)
+				fails(t, errOf(net.Deliver(peercall.KindFetch.Number, msg)))
 			}
 			p := make([]byte, len(m.file)-3)
 			n, err := fetch(0, p, 3)

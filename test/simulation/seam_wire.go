@@ -26,7 +26,7 @@ const (
 	helloHeader = 10  // bytes
 )
 
-// peerFaults names messages by their kind: see package raftnet, peers/kinds.go and replication.KindUser.
+// peerFaults names messages by their kind: see package raftnet and peercall/kinds.go.
 func peerFaults() []fault {
 	var kinds []string
 	for kind := range unknownKind {

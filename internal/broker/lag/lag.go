@@ -57,7 +57,7 @@ type Monitor struct {
 func New(opts Options) *Monitor {
 	m := &Monitor{opts: opts, remote: lookups{wake: make(chan struct{}, 1), all: make(map[position]lookup)}}
 	m.last.Store(new(report))
-	opts.Net.Handle(peers.KindLag, m.handleQueries)
+	lagCall.Handle(opts.Net, m.handleQueries)
 	return m
 }
 

@@ -3,12 +3,11 @@ package lag
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
-	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -69,12 +68,11 @@ type answer struct {
 	Lost share.Losses `json:"lost,omitzero"`
 }
 
-func (m *Monitor) handleQueries(from int32, msg []byte) ([]byte, error) {
-	var queries []query
-	if err := json.Unmarshal(msg, &queries); err != nil {
-		return nil, fmt.Errorf("lag queries of node %d: %w", from, err)
-	}
-	return json.Marshal(m.answer(queries))
+// lagCall's response has an element for each query.
+var lagCall = peercall.JSONCall[[]query, []*answer](peercall.KindLag)
+
+func (m *Monitor) handleQueries(_ int32, queries []query) ([]*answer, error) {
+	return m.answer(queries), nil
 }
 
 // answer has nil for the partitions that this node does not lead or cannot read.

@@ -3,16 +3,13 @@ package lag
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/base/trend"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/model/progress"
-	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 // round is one measurement of all groups.
@@ -122,7 +119,7 @@ func (r *round) probe(ctx context.Context, leader int32, probes []probe) {
 	for i, p := range probes {
 		queries[i] = p.query
 	}
-	answers := r.ask(ctx, leader, queries)
+	answers := r.queryLeader(ctx, leader, queries)
 	if len(answers) != len(probes) {
 		answers = make([]*answer, len(probes))
 	}
@@ -141,8 +138,9 @@ func (r *round) probe(ctx context.Context, leader int32, probes []probe) {
 	}
 }
 
-// ask returns nil if the leader does not respond.
-func (r *round) ask(ctx context.Context, leader int32, queries []query) (answers []*answer) {
+// queryLeader runs queries on a leader. It returns nil if there is none, or if the leader has failed
+// to respond in this round.
+func (r *round) queryLeader(ctx context.Context, leader int32, queries []query) []*answer {
 	if leader == 0 || r.failed[leader] || ctx.Err() != nil {
 		return nil
 	}
@@ -151,15 +149,12 @@ func (r *round) ask(ctx context.Context, leader int32, queries []query) (answers
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	msg, err := json.Marshal(queries)
-	if err == nil {
-		msg, err = r.opts.Net.Call(ctx, leader, raftnet.Bulk, peers.KindLag, msg)
-	}
-	if err != nil || json.Unmarshal(msg, &answers) != nil {
+	response, err := lagCall.Do(ctx, r.opts.Net, leader, queries)
+	if err != nil {
 		r.failed[leader] = true
 		return nil
 	}
-	return answers
+	return response
 }
 
 // judge feeds a group's tracker, and adds its series. A consumer group without any commit has none: it may

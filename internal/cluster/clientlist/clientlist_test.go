@@ -15,7 +15,9 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 )
 
 const poolSize = 1000
@@ -48,22 +50,29 @@ func (r *rig) hold(m *fair.Member, n int64) *fair.Hold {
 	return &h
 }
 
+// listen returns a network on which the rig handles requests.
+func (r *rig) listen() *peertest.Loopback {
+	net := new(peertest.Loopback)
+	(&Cluster{Own: r.Process}).Listen(net)
+	return net
+}
+
 // clusterOf asks from the first rig. The nodes in failing return an error.
 func clusterOf(failing map[int32]error, rigs ...*rig) *Cluster {
 	var peers []int32
 	for i := 1; i < len(rigs)+len(failing); i++ {
 		peers = append(peers, int32(i+1))
 	}
-	call := func(ctx context.Context, node int32, message []byte) ([]byte, error) {
+	call := func(ctx context.Context, node int32, kind byte, message []byte) ([]byte, error) {
 		if errors.Is(failing[node], context.DeadlineExceeded) {
 			<-ctx.Done()
 		}
 		if err := failing[node]; err != nil {
 			return nil, err
 		}
-		return (&Cluster{Own: rigs[node-1].Process}).Handle(1, message)
+		return rigs[node-1].listen().Deliver(kind, message)
 	}
-	return &Cluster{Own: rigs[0].Process, Peers: func() []int32 { return peers }, Call: call}
+	return &Cluster{Own: rigs[0].Process, Peers: func() []int32 { return peers }, Net: peertest.CallFunc(call)}
 }
 
 func clientIDs(l Listing) string {
@@ -258,7 +267,7 @@ func FuzzInput(f *testing.F) {
 		r := newRig(1)
 		r.connect("User:alice", "a", "10.0.0.1").SetSoftware("one/1")
 		r.connect("", "b", "fd00::1").SetSoftware("other/1")
-		reply, err := (&Cluster{Own: r.Process}).Handle(2, []byte(input))
+		reply, err := r.listen().Deliver(peercall.KindClients.Number, []byte(input))
 		if err == nil && !json.Valid(reply) {
 			t.Errorf("the reply is %q", reply)
 		}

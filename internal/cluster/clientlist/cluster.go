@@ -2,7 +2,6 @@ package clientlist
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 // peerTimeout is shorter than the time after which a command tries another node.
@@ -20,40 +20,44 @@ type Cluster struct {
 	Own *Process
 	// Peers returns the other nodes, also those that are down.
 	Peers func() []int32
-	// Call returns what a peer's Handle makes of a message.
-	Call func(ctx context.Context, node int32, message []byte) ([]byte, error)
+	Net   peercall.Caller
 }
 
-// A message to a peer has one of its fields.
-type message struct {
+var (
+	clientsCall    = peercall.JSONCall[request, any](peercall.KindClients)
+	listCall       = peercall.WithResponse[Listing](clientsCall)
+	disconnectCall = peercall.WithResponse[Closed](clientsCall)
+)
+
+// A request to a peer has one of its fields set.
+type request struct {
 	List       *Query    `json:"list,omitempty"`
 	Disconnect *Selector `json:"disconnect,omitempty"`
 }
 
-// Handle responds to a peer's message.
-func (c *Cluster) Handle(_ int32, payload []byte) ([]byte, error) {
-	var m message
-	if err := json.Unmarshal(payload, &m); err != nil {
-		return nil, err
-	}
+// Listen handles the peers' requests. It is called before the network starts.
+func (c *Cluster) Listen(net peercall.Receiver) { clientsCall.Handle(net, c.handleRequest) }
+
+// handleRequest lists or disconnects this node's clients. It returns a Listing or a Closed.
+func (c *Cluster) handleRequest(_ int32, req request) (any, error) {
 	switch {
-	case m.List != nil:
-		if err := m.List.Validate(); err != nil {
+	case req.List != nil:
+		if err := req.List.Validate(); err != nil {
 			return nil, err
 		}
-		return json.Marshal(c.Own.list(*m.List))
-	case m.Disconnect != nil:
-		if err := m.Disconnect.ValidateForDisconnect(); err != nil {
+		return c.Own.list(*req.List), nil
+	case req.Disconnect != nil:
+		if err := req.Disconnect.ValidateForDisconnect(); err != nil {
 			return nil, err
 		}
-		return json.Marshal(c.Own.disconnect(*m.Disconnect))
+		return c.Own.disconnect(*req.Disconnect), nil
 	}
 	return nil, errors.New("the message about clients asks for nothing that this node knows")
 }
 
 // List returns the clients of the nodes that respond. The query must be valid.
 func (c *Cluster) List(ctx context.Context, q Query) Listing {
-	parts, unasked := askPeers[Listing](ctx, c, message{List: &q})
+	parts, unasked := callPeers(ctx, c, listCall, request{List: &q})
 	l := c.Own.list(q)
 	l.add(parts...)
 	l.Unasked = unasked
@@ -68,7 +72,7 @@ func (c *Cluster) Disconnect(ctx context.Context, s Selector) (Closed, error) {
 	if err := s.ValidateForDisconnect(); err != nil {
 		return Closed{}, err
 	}
-	parts, unasked := askPeers[Closed](ctx, c, message{Disconnect: &s})
+	parts, unasked := callPeers(ctx, c, disconnectCall, request{Disconnect: &s})
 	closed := c.Own.disconnect(s)
 	for _, part := range parts {
 		closed.add(part)
@@ -79,38 +83,29 @@ func (c *Cluster) Disconnect(ctx context.Context, s Selector) (Closed, error) {
 	return closed, nil
 }
 
-func askPeers[T any](ctx context.Context, c *Cluster, m message) (parts []T, unasked []Unasked) {
+// callPeers sends a request to all peers at once. It returns the responses, and the peers that gave none.
+func callPeers[Response any](ctx context.Context, c *Cluster, call peercall.Call[request, Response], req request) ([]Response, []Unasked) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	peers := c.Peers()
-	replies := make([]T, len(peers))
+	responses := make([]Response, len(peers))
 	errs := make([]error, len(peers))
 	var calls sync.WaitGroup
 	for i, node := range peers {
-		calls.Go(func() { errs[i] = c.ask(ctx, node, m, &replies[i]) })
+		calls.Go(func() { responses[i], errs[i] = call.Do(ctx, c.Net, node, req) })
 	}
 	calls.Wait()
-	unasked = []Unasked{}
+
+	var received []Response
+	failed := []Unasked{}
 	for i, err := range errs {
 		if err != nil {
-			unasked = append(unasked, Unasked{Node: peers[i], Error: explain(err)})
+			failed = append(failed, Unasked{Node: peers[i], Error: explain(err)})
 		} else {
-			parts = append(parts, replies[i])
+			received = append(received, responses[i])
 		}
 	}
-	return parts, unasked
-}
-
-func (c *Cluster) ask(ctx context.Context, node int32, m message, into any) error {
-	payload, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	reply, err := c.Call(ctx, node, payload)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(reply, into)
+	return received, failed
 }
 
 // explain completes a sentence that begins with a node.

@@ -2,6 +2,7 @@ package clustertime
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
@@ -268,7 +269,11 @@ func FuzzReading(f *testing.F) {
 	f.Add([]byte(`{"own":5000,"agreed":100}`))
 	f.Add([]byte(`{"own":-9223372036854775793}`))
 	f.Fuzz(func(t *testing.T, response []byte) {
-		if s := decodeReading(response, 10, 20, 90); s.low > s.high || s.high > unknown.high {
+		var r reading
+		if json.Unmarshal(response, &r) != nil {
+			return
+		}
+		if s := r.clock(10, 20, 90); s.low > s.high || s.high > unknown.high {
 			t.Fatalf("%q gives %v", response, s)
 		}
 	})

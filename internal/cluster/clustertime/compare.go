@@ -2,13 +2,12 @@ package clustertime
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 const (
@@ -27,7 +26,9 @@ type Directory interface {
 	Peers() []int32
 }
 
-// reading is the response to peers.KindClock, in Unix ms.
+var clockCall = peercall.NewCall(peercall.KindClock, peercall.Empty(), peercall.JSON[reading]())
+
+// A reading is a node's time, in Unix ms.
 type reading struct {
 	Own    int64 `json:"own"`
 	Agreed int64 `json:"agreed,omitempty"` // the cluster's time; 0 while the node's bounds are apart
@@ -37,13 +38,17 @@ type reading struct {
 func (c *Clock) Attach(net peers.Transport, nodes Directory, saved peers.SavedTime) {
 	c.net, c.nodes = net, nodes
 	c.state.Store(&state{span: span{offset(saved.Reached), unknown.high}, own: offset(saved.Reached), saved: saved})
-	net.Handle(peers.KindClock, func(int32, []byte) ([]byte, error) {
-		r := reading{Own: c.own().UnixMilli()}
-		if s := c.state.Load(); s.confirms(s.low) {
-			r.Agreed = int64(s.low + c.uptime())
-		}
-		return json.Marshal(r)
-	})
+	clockCall.Handle(net, c.handleClock)
+}
+
+// handleClock returns this node's time, and the cluster's if this node knows it.
+func (c *Clock) handleClock(int32, peercall.None) (reading, error) {
+	r := reading{Own: c.own().UnixMilli()}
+	s := c.state.Load()
+	if s.confirms(s.low) {
+		r.Agreed = int64(s.low + c.uptime())
+	}
+	return r, nil
 }
 
 // CompareSoon makes Run compare the clocks. It does not block.
@@ -126,8 +131,9 @@ func (c *Clock) readPeers(ctx context.Context, nodes []int32, own offset) []span
 		wg.Go(func() {
 			sent := c.uptime()
 			clocks[i] = unknown
-			if response, err := c.net.Call(ctx, node, raftnet.Control, peers.KindClock, nil); err == nil {
-				clocks[i] = decodeReading(response, sent, c.uptime(), own)
+			r, err := clockCall.Do(ctx, c.net, node, peercall.None{})
+			if err == nil {
+				clocks[i] = r.clock(sent, c.uptime(), own)
 			}
 		})
 	}
@@ -135,12 +141,11 @@ func (c *Clock) readPeers(ctx context.Context, nodes []int32, own offset) []span
 	return slices.DeleteFunc(clocks, func(s span) bool { return s == unknown })
 }
 
-// decodeReading returns a peer's clock, which it read between two uptimes, or unknown. A peer whose clock has
-// jumped can still confirm this node's with the time that was agreed before.
-func decodeReading(response []byte, sent, received, own offset) span {
+// clock returns a peer's clock, which it read between two uptimes, or unknown if the reading is out of range.
+// A peer whose clock has jumped can still confirm this node's with the time that was agreed before.
+func (r reading) clock(sent, received, own offset) span {
 	const limit = 1 << 55 // a million years, far from an overflow
-	var r reading
-	if json.Unmarshal(response, &r) != nil || min(r.Own, r.Agreed) < -limit || max(r.Own, r.Agreed) > limit {
+	if min(r.Own, r.Agreed) < -limit || max(r.Own, r.Agreed) > limit {
 		return unknown
 	}
 	spanOf := func(ms int64) span { return span{offset(ms) - received, offset(ms) - sent} }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -38,28 +39,24 @@ func (p *Directory) learn(n cluster.Node) (changed bool) {
 	return !same
 }
 
-// SendAddress tells a peer who and where this node is.
+var addressNotice = peercall.JSONNotice[cluster.Node](peercall.KindAddress)
+
+// SendAddress sends this node's registration to a peer.
 func (p *Directory) SendAddress(peer int32) {
-	msg, err := cluster.Encode(p.Registration())
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode registration: %v", err)) // plain numbers and strings
-	}
-	p.net.Send(peer, kindAddress, msg)
+	addressNotice.Send(p.net, p.Registration(), peer)
 }
 
-func (p *Directory) handleAddress(from int32, msg []byte) ([]byte, error) {
-	var node cluster.Node
-	if err := json.Unmarshal(msg, &node); err != nil {
-		return nil, fmt.Errorf("address of node %d: %w", from, err)
+// handleAddress stores a peer's registration, unless it is incomplete or describes another node.
+func (p *Directory) handleAddress(from int32, node cluster.Node) {
+	complete := node.Peer != "" && node.Incarnation != ""
+	if !complete || node.Node != from {
+		return
 	}
-	if node.Node != from || node.Peer == "" || node.Incarnation == "" {
-		return nil, fmt.Errorf("address of node %d: it says that it is node %d at %q", from, node.Node, node.Peer)
-	}
-	if p.learn(node) {
+	changed := p.learn(node)
+	if changed {
 		p.net.Refresh()
 		p.Changed()
 	}
-	return nil, nil
 }
 
 // Load takes up the addresses of the node's former life, and returns the time that was saved with them.

@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -9,7 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -31,9 +30,9 @@ type Directory struct {
 
 // Transport carries messages to other nodes. *raftnet.Net is one.
 type Transport interface {
-	Send(node int32, kind byte, msg []byte)
-	Call(ctx context.Context, node int32, class raftnet.Class, kind byte, msg []byte) ([]byte, error)
-	Handle(kind byte, h func(from int32, msg []byte) ([]byte, error))
+	peercall.Caller
+	peercall.Sender
+	peercall.Receiver
 	Alive(node int32) bool
 	Refresh()
 }
@@ -60,7 +59,7 @@ func NewDirectory(opts Options) *Directory {
 // before the network starts.
 func (p *Directory) Attach(net Transport) {
 	p.net = net
-	net.Handle(kindAddress, p.handleAddress)
+	addressNotice.Handle(net, p.handleAddress)
 }
 
 // Alive says whether a node can be reached; this one can.

@@ -1,8 +1,6 @@
 package peers
 
 import (
-	"encoding/json"
-	"fmt"
 	"log/slog"
 	"maps"
 	"runtime"
@@ -10,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 // Leaders tracks the leaders of partitions and shards. Nodes send each other every change of their own
@@ -18,7 +17,7 @@ import (
 type Leaders struct {
 	self   int32
 	peers  func() []int32
-	send   func(node int32, kind byte, msg []byte)
+	net    peercall.Sender
 	log    *slog.Logger
 	notify func([]PartitionID) // called after any change, with the partitions concerned
 
@@ -27,9 +26,9 @@ type Leaders struct {
 	partitions, shards map[subject]Leader     // led by this node
 	topics             map[string]*topicIndex // of known, by topic id
 	version            uint64                 // counts the changes of what this node leads
-	news               []leaderRecord         // for all peers
-	behind             []int32                // peers that are to be told everything
-	telling            bool                   // tell runs
+	queued             []leaderRecord         // for all peers
+	needFullList       []int32                // peers that are to be sent all that this node leads
+	sending            bool                   // sendQueued runs
 	closed             bool
 	wg                 sync.WaitGroup
 
@@ -66,7 +65,9 @@ type Leader struct {
 	replica uint64
 }
 
-// leaderMessage goes from node to node.
+var leadersNotice = peercall.NewNotice(peercall.KindLeaders, leadersCodec)
+
+// A leaderMessage lists leaderships that its sender has, or has given up.
 type leaderMessage struct {
 	From  int32          `json:"from"`
 	Leads []leaderRecord `json:"leads"`
@@ -84,10 +85,29 @@ const (
 	maxLeaderRecords = 2000
 )
 
-func NewLeaders(self int32, peers func() []int32, send func(int32, byte, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
-	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log, topics: make(map[string]*topicIndex),
-		digests: make(map[int32]uint64), unconfirmed: make(map[int32]map[subject]struct{}),
-		known: make(map[subject]Leader), partitions: make(map[subject]Leader), shards: make(map[subject]Leader)}
+// NewLeaders returns a tracker that knows no leader. notify is called after each change, with the partitions concerned.
+func NewLeaders(self int32, peers func() []int32, net peercall.Sender, notify func([]PartitionID), log *slog.Logger) *Leaders {
+	return &Leaders{
+		self:        self,
+		peers:       peers,
+		net:         net,
+		log:         log,
+		notify:      notify,
+		known:       make(map[subject]Leader),
+		partitions:  make(map[subject]Leader),
+		shards:      make(map[subject]Leader),
+		topics:      make(map[string]*topicIndex),
+		digests:     make(map[int32]uint64),
+		unconfirmed: make(map[int32]map[subject]struct{}),
+	}
+}
+
+// Listen handles the messages about leaders. It is called before the network starts.
+func (l *Leaders) Listen(net peercall.Receiver) {
+	leadersNotice.Handle(net, l.handleLeaders)
+	digestNotice.Handle(net, l.handleDigest)
+	resendNotice.Handle(net, l.handleResend)
+	whoLeadsCall.Handle(net, l.handleQuery)
 }
 
 // Of returns the last known leader of a partition.
@@ -200,8 +220,8 @@ func (l *Leaders) ledLocked() map[subject]Leader {
 func (l *Leaders) mergeAndUnlock(from int32, records ...leaderRecord) {
 	records = slices.DeleteFunc(records, func(rec leaderRecord) bool { return !l.mergeLocked(from, rec) })
 	if len(records) > 0 && from == l.self {
-		l.news = append(l.news, records...)
-		l.tellLocked()
+		l.queued = append(l.queued, records...)
+		l.startSendingLocked()
 	}
 	l.mu.Unlock()
 	var partitions []PartitionID
@@ -219,64 +239,66 @@ func (l *Leaders) mergeAndUnlock(from int32, records ...leaderRecord) {
 func (l *Leaders) SendAll(peer int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !slices.Contains(l.behind, peer) {
-		l.behind = append(l.behind, peer)
+	if !slices.Contains(l.needFullList, peer) {
+		l.needFullList = append(l.needFullList, peer)
 	}
-	l.tellLocked()
+	l.startSendingLocked()
 }
 
-func (l *Leaders) tellLocked() {
-	if !l.telling && !l.closed {
-		l.telling = true
-		l.wg.Go(l.tell)
+// startSendingLocked starts sendQueued, unless it runs or the tracker is closed.
+func (l *Leaders) startSendingLocked() {
+	if !l.sending && !l.closed {
+		l.sending = true
+		l.wg.Go(l.sendQueued)
 	}
 }
 
-// tell sends the queued records, and returns when none is left. It is the only sender, which keeps
+// sendQueued sends the queued records, and returns when none is left. It is the only sender, which keeps
 // them in order. It yields before each message, so that the many elections after a node's failure
 // share one.
-func (l *Leaders) tell() {
+func (l *Leaders) sendQueued() {
 	for {
 		runtime.Gosched()
-		records, digest, to := l.next()
-		if len(to) == 0 {
+		records, digest, recipients := l.dequeue()
+		if len(recipients) == 0 {
 			return
 		}
 		for part := range slices.Chunk(records, maxLeaderRecords) {
-			msg := l.encode(part)
-			for _, peer := range to {
-				l.send(peer, kindLeaders, msg)
-			}
+			leadersNotice.Send(l.net, leaderMessage{From: l.self, Leads: part}, recipients...)
 		}
 		if digest != nil {
-			for _, peer := range to {
-				l.send(peer, kindLeaderDigest, digest)
-			}
+			digestNotice.Send(l.net, *digest, recipients...)
 		}
 	}
 }
 
-// next takes the next records and their recipients from the queue, with the digest that follows them
-// if one is due. Without recipients, tell must return.
-func (l *Leaders) next() (records []leaderRecord, digest []byte, to []int32) {
+// dequeue takes the next records and their recipients from the queue, with the digest that follows them
+// if one is due. Full lists go first. If it returns no recipients, sendQueued must return.
+func (l *Leaders) dequeue() (records []leaderRecord, digest *digestMessage, recipients []int32) {
 	peers := l.peers()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case len(l.behind) > 0:
-		to, l.behind = l.behind, nil
-		for id, k := range l.ledLocked() {
-			records = append(records, k.record(id))
+	if len(l.needFullList) > 0 {
+		recipients = l.needFullList
+		l.needFullList = nil
+		for s, leader := range l.ledLocked() {
+			records = append(records, leader.record(s))
 		}
-	case (len(l.news) > 0 || l.digestDue) && len(peers) > 0:
-		records, to, l.news = l.news, peers, nil
-		if l.digestDue {
-			digest, l.digestDue = l.encodeDigestLocked(), false
-		}
-	default:
-		l.news, l.telling = nil, false
+		return records, nil, recipients
 	}
-	return records, digest, to
+
+	records = l.queued
+	l.queued = nil
+	nothingToSend := len(records) == 0 && !l.digestDue
+	if nothingToSend || len(peers) == 0 {
+		l.sending = false
+		return nil, nil, nil
+	}
+	if l.digestDue {
+		l.digestDue = false
+		digest = &digestMessage{Digest: l.ownDigestLocked()}
+	}
+	return records, digest, peers
 }
 
 // Close waits until the queued records are sent. Later changes are not sent.
@@ -288,23 +310,10 @@ func (l *Leaders) Close() error {
 	return nil
 }
 
-func (l *Leaders) encode(records []leaderRecord) []byte {
-	msg, err := json.Marshal(leaderMessage{From: l.self, Leads: records})
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode leaders: %v", err)) // plain numbers and strings
-	}
-	return msg
-}
-
-// Receive merges a peer's message.
-func (l *Leaders) Receive(from int32, msg []byte) ([]byte, error) {
-	m, err := decodeLeaders(msg)
-	if err != nil {
-		return nil, fmt.Errorf("leaders from node %d: %w", from, err)
-	}
+// handleLeaders merges a peer's records into the known leaders.
+func (l *Leaders) handleLeaders(from int32, message leaderMessage) {
 	l.mu.Lock()
-	l.mergeAndUnlock(from, m.Leads...)
-	return nil, nil
+	l.mergeAndUnlock(from, message.Leads...)
 }
 
 func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {

@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 // A node's failure sends every peer a record for each of its partitions. encoding/json would take most of
-// the time until they know the new leaders, so messages in the form that Leaders.encode writes bypass it.
+// the time until they know the new leaders, so messages in the form that json.Marshal writes bypass it.
+var leadersCodec = peercall.Codec[leaderMessage]{Encode: peercall.JSON[leaderMessage]().Encode, Decode: decodeLeaders}
 
 // decodeLeaders is json.Unmarshal. Neighbouring records may share their TopicID and InSync.
 func decodeLeaders(msg []byte) (m leaderMessage, err error) {

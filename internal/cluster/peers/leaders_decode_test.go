@@ -4,13 +4,16 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // The fast decoder takes what nodes send, and agrees with encoding/json on all that it takes.
 func FuzzDecodeLeaders(f *testing.F) {
-	sent := (&Leaders{self: 12}).encode([]leaderRecord{
+	sent, err := leadersCodec.Encode(leaderMessage{From: 12, Leads: []leaderRecord{
 		{subject{"6f1c", 0}, 3, true, []int32{1, 12}}, {subject{"6f1c", 70}, 3, true, []int32{1, 12}}, {subject: subject{"shard-7", 7}, Term: 1 << 63},
-	})
+	}})
+	expect.NoError(f, err)
 	if _, ok := decodeAsEncoded(sent); !ok {
 		f.Fatalf("%s takes the slow way", sent)
 	}

@@ -3,8 +3,8 @@ package peers
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
+
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 // A message about leaders can be lost. So each node regularly sends a digest of what it leads: the sum
@@ -15,7 +15,11 @@ import (
 // therefore notes which records the list leaves unconfirmed, and ends those leaderships once a digest
 // matches without them.
 
-// digestMessage is the body of kindLeaderDigest.
+var (
+	digestNotice = peercall.JSONNotice[digestMessage](peercall.KindLeaderDigest)
+	resendNotice = peercall.NewNotice(peercall.KindResendLeaders, peercall.Empty())
+)
+
 type digestMessage struct {
 	Digest uint64 `json:"digest"`
 }
@@ -58,46 +62,39 @@ func (l *Leaders) SendDigest() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.digestDue = true
-	l.tellLocked()
+	l.startSendingLocked()
 }
 
-// encodeDigestLocked returns a message with the digest of what this node leads.
-func (l *Leaders) encodeDigestLocked() []byte {
-	var m digestMessage
+// ownDigestLocked returns the digest of what this node leads.
+func (l *Leaders) ownDigestLocked() uint64 {
+	var digest uint64
 	for _, led := range []map[subject]Leader{l.partitions, l.shards} {
-		for s, k := range led {
-			m.Digest += k.hash(s)
+		for s, leader := range led {
+			digest += leader.hash(s)
 		}
 	}
-	msg, err := json.Marshal(m)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode a digest: %v", err)) // a plain number
-	}
-	return msg
+	return digest
 }
 
-// handleDigest compares a peer's digest with what this node knows of the peer.
-func (l *Leaders) handleDigest(from int32, msg []byte) ([]byte, error) {
-	var m digestMessage
-	if err := json.Unmarshal(msg, &m); err != nil {
-		return nil, fmt.Errorf("digest of leaders from node %d: %w", from, err)
-	}
+// handleDigest compares a peer's digest with the leaderships that this node attributes to the peer.
+// If they differ, it marks those as unconfirmed, and requests the peer's full list.
+func (l *Leaders) handleDigest(from int32, message digestMessage) {
 	l.mu.Lock()
-	if ended, ok := l.matchLocked(from, m.Digest); ok {
+	ended, matches := l.matchLocked(from, message.Digest)
+	if matches {
 		delete(l.unconfirmed, from)
 		l.mergeAndUnlock(from, ended...)
-		return nil, nil
+		return
 	}
 	unconfirmed := make(map[subject]struct{})
-	for s, k := range l.known {
-		if k.Node == from {
+	for s, leader := range l.known {
+		if leader.Node == from {
 			unconfirmed[s] = struct{}{}
 		}
 	}
 	l.unconfirmed[from] = unconfirmed
 	l.mu.Unlock()
-	l.send(from, kindResendLeaders, nil)
-	return nil, nil
+	resendNotice.Send(l.net, peercall.None{}, from)
 }
 
 // matchLocked reports whether a peer's digest matches its known records, either all of them or only
@@ -114,7 +111,5 @@ func (l *Leaders) matchLocked(peer int32, digest uint64) (ended []leaderRecord, 
 	return ended, sum == digest
 }
 
-func (l *Leaders) handleResend(from int32, _ []byte) ([]byte, error) {
-	l.SendAll(from)
-	return nil, nil
-}
+// handleResend queues the full list for a peer at which this node's digest did not match.
+func (l *Leaders) handleResend(from int32, _ peercall.None) { l.SendAll(from) }

@@ -5,44 +5,37 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
-
-// handlerTable is a Transport that only records its handlers.
-type handlerTable struct {
-	Transport
-	handlers [256]func(int32, []byte) ([]byte, error)
-}
-
-func (h *handlerTable) Handle(kind byte, handler func(int32, []byte) ([]byte, error)) {
-	h.handlers[kind] = handler
-}
 
 // leaderPair is node 1, which leads, and node 2, which receives its messages unless lose says so.
 type leaderPair struct {
 	leader, peer *Leaders
+	nets         map[int32]*peertest.Loopback // by receiver
 	lose         func() bool
 	lists        int // messages with records that the leader has sent
 }
 
 func newLeaderPair(t *testing.T) *leaderPair {
 	p := &leaderPair{lose: func() bool { return false }}
-	nets := map[int32]*handlerTable{1: {}, 2: {}}
-	send := func(to int32, kind byte, msg []byte) {
-		if kind == kindLeaders {
+	p.nets = map[int32]*peertest.Loopback{1: {From: 2}, 2: {From: 1}}
+	send := peertest.SendFunc(func(to int32, kind byte, msg []byte) {
+		if kind == peercall.KindLeaders.Number {
 			p.lists++
 		}
 		if p.lose() {
 			return
 		}
-		if _, err := nets[to].handlers[kind](3-to, msg); err != nil {
+		if _, err := p.nets[to].Deliver(kind, msg); err != nil {
 			t.Error(err)
 		}
-	}
+	})
 	p.leader = NewLeaders(1, func() []int32 { return []int32{2} }, send, func([]PartitionID) {}, nil)
 	p.peer = NewLeaders(2, nil, send, func([]PartitionID) {}, nil)
-	p.leader.Listen(nets[1])
-	p.peer.Listen(nets[2])
+	p.leader.Listen(p.nets[1])
+	p.peer.Listen(p.nets[2])
 	return p
 }
 
@@ -122,10 +115,10 @@ func TestIncompleteListEndsNoLeadership(t *testing.T) {
 
 func TestDigestFollowsQueuedChanges(t *testing.T) {
 	p := newLeaderPair(t)
-	p.leader.telling = true // so that both wait in the queue
+	p.leader.sending = true // so that both wait in the queue
 	p.leader.SendDigest()
 	p.leader.Set(PartitionID{"t", 0}, 7, 1, true)
-	if p.leader.tell(); p.lists != 1 {
+	if p.leader.sendQueued(); p.lists != 1 {
 		t.Errorf("%d messages with records for one change", p.lists)
 	}
 }
@@ -144,7 +137,7 @@ func FuzzDigest(f *testing.F) {
 		p := newLeaderPair(t)
 		p.leader.Set(PartitionID{"t", 0}, 7, 1, true)
 		p.leader.wg.Wait()
-		_, _ = p.peer.handleDigest(1, msg) // most inputs are invalid
+		_, _ = p.nets[2].Deliver(peercall.KindLeaderDigest.Number, msg) // most inputs are invalid
 		p.leader.wg.Wait()
 		p.checkSettled(t, 1)
 	})

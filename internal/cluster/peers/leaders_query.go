@@ -2,69 +2,54 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
-// maxAsked partitions are asked for in one message.
-const maxAsked = 2000
+// maxQueried is the most partitions in one query.
+const maxQueried = 2000
 
-// Query asks the peers who leads what this node thinks to lead.
-func (l *Leaders) Query(ctx context.Context, net Transport) {
+var whoLeadsCall = peercall.NewCall(peercall.KindWhoLeads, peercall.JSON[query](), leadersCodec)
+
+// A query requests a peer's records for those of the partitions that it leads.
+type query struct {
+	Partitions []subject `json:"partitions"`
+}
+
+// Query finds out whether peers have taken over what this node believes that it leads. A node whose disk
+// hangs does not learn that otherwise. Failures are ignored, because the caller repeats the query.
+func (l *Leaders) Query(ctx context.Context, net peercall.Caller) {
 	l.mu.Lock()
-	asked := slices.Collect(maps.Keys(l.ledLocked()))
+	led := slices.Collect(maps.Keys(l.ledLocked()))
 	l.mu.Unlock()
-	var wg sync.WaitGroup
-	for part := range slices.Chunk(asked, maxAsked) {
-		msg, err := cluster.Encode(query{part})
-		if err != nil {
-			panic(fmt.Sprintf("BUG: encode partitions: %v", err)) // plain numbers and strings
-		}
+	var calls sync.WaitGroup
+	for part := range slices.Chunk(led, maxQueried) {
 		for _, peer := range l.peers() {
-			wg.Go(func() {
-				if reply, err := net.Call(ctx, peer, raftnet.Control, kindWhoLeads, msg); err == nil {
-					_, _ = l.Receive(peer, reply) // nonsense is asked for again
+			calls.Go(func() {
+				response, err := whoLeadsCall.Do(ctx, net, peer, query{Partitions: part})
+				if err == nil {
+					l.handleLeaders(peer, response)
 				}
 			})
 		}
 	}
-	wg.Wait()
+	calls.Wait()
 }
 
-// handleQuery says which of the partitions this node leads.
-func (l *Leaders) handleQuery(from int32, msg []byte) ([]byte, error) {
-	var m query
-	if err := json.Unmarshal(msg, &m); err != nil {
-		return nil, fmt.Errorf("partitions that node %d asks for: %w", from, err)
-	}
+// handleQuery returns a record for each queried partition that this node leads, among the first maxQueried.
+func (l *Leaders) handleQuery(_ int32, q query) (leaderMessage, error) {
+	queried := q.Partitions[:min(len(q.Partitions), maxQueried)]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	led := l.ledLocked()
-	var records []leaderRecord
-	for _, a := range m.Partitions[:min(len(m.Partitions), maxAsked)] {
-		if k, ok := led[a]; ok {
-			records = append(records, k.record(a))
+	response := leaderMessage{From: l.self}
+	for _, s := range queried {
+		if leader, ok := led[s]; ok {
+			response.Leads = append(response.Leads, leader.record(s))
 		}
 	}
-	return l.encode(records), nil
-}
-
-// Listen handles the messages about leaders. It is called before the network starts.
-func (l *Leaders) Listen(net Transport) {
-	net.Handle(kindLeaders, l.Receive)
-	net.Handle(kindLeaderDigest, l.handleDigest)
-	net.Handle(kindResendLeaders, l.handleResend)
-	net.Handle(kindWhoLeads, l.handleQuery)
-}
-
-// query asks a peer which of some partitions it leads: one whose disk
-// hangs is not told any more.
-type query struct {
-	Partitions []subject `json:"partitions"`
+	return response, nil
 }

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 )
 
 // TestLeadersAreTold: whatever a node says of itself at once and from several
@@ -27,12 +29,14 @@ func TestLeadersAreTold(t *testing.T) {
 				changed[id] = true
 			}
 		}, log)
-		here := NewLeaders(1, func() []int32 { return []int32{2} }, func(to int32, _ byte, msg []byte) {
+		net := &peertest.Loopback{From: 1}
+		there.Listen(net)
+		here := NewLeaders(1, func() []int32 { return []int32{2} }, peertest.SendFunc(func(to int32, kind byte, msg []byte) {
 			messages++
-			if _, err := there.Receive(1, msg); to != 2 || err != nil {
+			if _, err := net.Deliver(kind, msg); to != 2 || err != nil {
 				t.Error(to, err)
 			}
-		}, func([]PartitionID) {}, log)
+		}), func([]PartitionID) {}, log)
 		const partitions, rounds = 1000, 20
 		var wg sync.WaitGroup
 		for i := range int32(partitions) {
@@ -73,10 +77,7 @@ func TestInSyncIsInherited(t *testing.T) {
 	l := NewLeaders(1, func() []int32 { return nil }, nil, func([]PartitionID) {}, slog.New(slog.DiscardHandler))
 	told, fresh := PartitionID{"t", 0}, PartitionID{"t", 1}
 	for _, leading := range []bool{true, false} { // it led, and stepped down
-		msg := l.encode([]leaderRecord{{subject: subject{TopicID: "t"}, Term: 4, Leading: leading, InSync: []int32{2, 3}}})
-		if _, err := l.Receive(2, msg); err != nil {
-			t.Fatal(err)
-		}
+		l.handleLeaders(2, leaderMessage{Leads: []leaderRecord{{subject: subject{TopicID: "t"}, Term: 4, Leading: leading, InSync: []int32{2, 3}}}})
 	}
 	for id, want := range map[PartitionID][]int32{told: {1, 2, 3}, fresh: {1}} {
 		l.Set(id, 7, 5, true)
@@ -111,9 +112,7 @@ func TestFormerReplicaIsLate(t *testing.T) {
 func TestFormerLeaderIsLate(t *testing.T) {
 	l := NewLeaders(1, nil, nil, func([]PartitionID) {}, slog.New(slog.DiscardHandler))
 	for i, term := range []uint64{5, 4} {
-		if _, err := l.Receive(int32(2+i), l.encode([]leaderRecord{{subject: subject{TopicID: "t"}, Term: term, Leading: true}})); err != nil {
-			t.Fatal(err)
-		}
+		l.handleLeaders(int32(2+i), leaderMessage{Leads: []leaderRecord{{subject: subject{TopicID: "t"}, Term: term, Leading: true}}})
 	}
 	if got, _ := l.Of(PartitionID{"t", 0}); got.Node != 2 {
 		t.Errorf("%+v leads, want node 2", got)
@@ -161,7 +160,9 @@ func TestShardLeaders(t *testing.T) {
 	if l.Count() != 3 || len(notified) != 3 || l.LedShards()[7].Term != 3 {
 		t.Errorf("leads %v and %v, notified %v", l.Led(), l.LedShards(), notified)
 	}
-	reply, err := l.handleQuery(2, []byte(`{"partitions":[{"topic_id":"shard-7","partition":7}]}`))
+	var net peertest.Loopback
+	l.Listen(&net)
+	reply, err := net.Deliver(peercall.KindWhoLeads.Number, []byte(`{"partitions":[{"topic_id":"shard-7","partition":7}]}`))
 	if want := `{"from":1,"leads":[{"topic_id":"shard-7","partition":7,"term":3,"leading":true,"in_sync":[1,2]}]}`; err != nil || string(reply) != want {
 		t.Errorf("reply %s, %v", reply, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 const (
@@ -140,20 +141,29 @@ func (v *Liveness) Answer(ctx context.Context, nodes, sure map[int32]bool) bool 
 	return true
 }
 
-// NewLiveness answers the echoes of other nodes, and sends its own, through net.
+var echoCall = peercall.NewCall(peercall.KindEcho, peercall.Empty(), peercall.Empty())
+
+// NewLiveness handles the echoes of other nodes, and sends its own, through net.
 func NewLiveness(net *raftnet.Net) *Liveness {
-	net.Handle(kindEcho, func(int32, []byte) ([]byte, error) { return nil, nil })
+	echoCall.Handle(net, func(int32, peercall.None) (peercall.None, error) { return peercall.None{}, nil })
 	return &Liveness{
-		turns: make(map[int32]*echoTurn), asked: make(map[int32]chan struct{}), lastLoss: net.LastLoss, delay: net.Delay,
-		call: func(ctx context.Context, node int32) error {
-			asked := time.Now()
-			_, err := net.Call(ctx, node, raftnet.Control, kindEcho, nil)
-			if pong, _ := net.LastPong(node); pong.After(asked) || errors.Is(err, raftnet.ErrNoHandler) {
-				return nil // a new pong or a refusal also proves that the node is up
-			}
-			return err
-		},
+		call:     func(ctx context.Context, node int32) error { return sendEcho(ctx, net, node) },
+		lastLoss: net.LastLoss,
+		delay:    net.Delay,
+		turns:    make(map[int32]*echoTurn),
+		asked:    make(map[int32]chan struct{}),
 	}
+}
+
+// sendEcho returns nil if a node proves that it is up: by a response, a refusal or a new pong.
+func sendEcho(ctx context.Context, net *raftnet.Net, node int32) error {
+	sent := time.Now()
+	_, err := echoCall.Do(ctx, net, node, peercall.None{})
+	lastPong, _ := net.LastPong(node)
+	if lastPong.After(sent) || errors.Is(err, raftnet.ErrNoHandler) {
+		return nil
+	}
+	return err
 }
 
 // Wait returns when all echoes have ended, which they do when the network closes.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -46,7 +47,7 @@ func TestNodeThatAnswersOnlyPingsIsUp(t *testing.T) {
 			defer release()
 			received := make(chan time.Time, 1)
 			if echo == "unanswered" {
-				nets[1].Handle(kindEcho, func(int32, []byte) ([]byte, error) {
+				nets[1].Handle(peercall.KindEcho.Number, func(int32, []byte) ([]byte, error) {
 					received <- time.Now()
 					<-held.Done()
 					return nil, nil

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 const revisionPoll, revisionTimeout = 10 * time.Millisecond, 10 * time.Second
@@ -23,6 +22,8 @@ type Revisions struct {
 	self  int32
 }
 
+var revisionCall = peercall.NewCall(peercall.KindRevision, peercall.Empty(), peercall.JSON[revisionStatus]())
+
 type revisionStatus struct {
 	Revision  int64 `json:"revision"`
 	Connected bool  `json:"connected"` // to etcd
@@ -30,8 +31,8 @@ type revisionStatus struct {
 
 // NewRevisions must be called before the network starts.
 func NewRevisions(self int32, net Transport, store *cluster.Store, peers func() []int32) *Revisions {
-	r := &Revisions{net, store, peers, self}
-	net.Handle(kindRevision, func(int32, []byte) ([]byte, error) { return json.Marshal(r.own()) })
+	r := &Revisions{net: net, store: store, peers: peers, self: self}
+	revisionCall.Handle(net, func(int32, peercall.None) (revisionStatus, error) { return r.own(), nil })
 	return r
 }
 
@@ -61,11 +62,11 @@ func (r *Revisions) awaitNode(ctx context.Context, node int32, revision int64) e
 	return nil
 }
 
-func (r *Revisions) status(ctx context.Context, node int32) (s revisionStatus, ok bool) {
+// status returns a node's revision. ok is false if the node has not responded.
+func (r *Revisions) status(ctx context.Context, node int32) (status revisionStatus, ok bool) {
 	if node == r.self {
 		return r.own(), true
 	}
-	reply, err := r.net.Call(ctx, node, raftnet.Control, kindRevision, nil)
-	ok = err == nil && json.Unmarshal(reply, &s) == nil
-	return s, ok
+	status, err := revisionCall.Do(ctx, r.net, node, peercall.None{})
+	return status, err == nil
 }

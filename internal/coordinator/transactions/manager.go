@@ -60,7 +60,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	}
 	m := &Manager{ManagerOptions: opts, metrics: metrics}
 	m.Topic = coordinator.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
-	m.relay = coordinator.NewRelay(opts.Self, opts.Net, peers.KindTransactionQuestion, peers.KindTransactionAnswer, opts.Changes, m.serve)
+	m.relay = coordinator.NewRelay(opts.Self, opts.Net, requestNotice, responseNotice, opts.Changes, m.serve)
 	return m, nil
 }
 

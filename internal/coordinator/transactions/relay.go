@@ -7,7 +7,13 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+var (
+	requestNotice  = peercall.JSONNotice[question](peercall.KindTransactionRequest)
+	responseNotice = peercall.JSONNotice[answer](peercall.KindTransactionResponse)
 )
 
 // question is an enlistment, a marker with its partitions, a part of a switch, or a search. Each can be repeated.

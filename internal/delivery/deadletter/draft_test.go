@@ -81,9 +81,9 @@ func TestBatchFitsItsTopic(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(encode(peers.PartitionID{TopicID: "id", Index: 3}, batchAt(0, 1)))
+	f.Add(lettersRequest{peers.PartitionID{TopicID: "id", Index: 3}, batchAt(0, 1)}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if id, batch, err := decode(b); err == nil && !bytes.Equal(encode(id, batch), b) {
+		if req, err := decodeLettersRequest(b); err == nil && !bytes.Equal(req.encode(), b) {
 			t.Error("the message has changed")
 		}
 	})
@@ -91,10 +91,10 @@ func FuzzDecode(f *testing.F) {
 
 func TestMessagesNeedAPartition(t *testing.T) {
 	for _, want := range []peers.PartitionID{{}, {TopicID: "id", Index: 3}, {Index: -1}} {
-		whole := encode(want, nil)
+		whole := lettersRequest{partition: want}.encode()
 		for size := range len(whole) + 1 {
-			if id, _, err := decode(whole[:size:size]); (err == nil) != (size == len(whole) && want.Index >= 0) || err == nil && id != want {
-				t.Errorf("%d bytes of %v: %v, %v", size, want, id, err)
+			if req, err := decodeLettersRequest(whole[:size:size]); (err == nil) != (size == len(whole) && want.Index >= 0) || err == nil && req.partition != want {
+				t.Errorf("%d bytes of %v: %v, %v", size, want, req.partition, err)
 			}
 		}
 	}

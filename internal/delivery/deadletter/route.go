@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -15,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -36,7 +35,10 @@ func (r route) id() peers.PartitionID {
 	return peers.PartitionID{TopicID: r.TopicID, Index: r.Partition}
 }
 
-// routeRequest is the body of peers.KindLetterRoute, which needs featurelevel.Queues.
+// routeCall needs featurelevel.Queues.
+var routeCall = peercall.JSONCall[routeRequest, routeResponse](peercall.KindLetterRoute)
+
+// A routeRequest names the group and the partition that the letters come from.
 type routeRequest struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
@@ -86,17 +88,13 @@ func (w *Writer) findRoute(ctx context.Context, o origin, connected bool) (route
 func (w *Writer) newerRoute(ctx context.Context, req routeRequest, newest routeResponse) (routeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
-	body, _ := json.Marshal(req) // it has only strings and a number
 	nodes := slices.DeleteFunc(w.opts.Peers.Peers(), func(node int32) bool { return !w.opts.Peers.Alive(node) })
 	responses := make([]routeResponse, len(nodes))
 	var calls errgroup.Group
 	for i, node := range nodes {
-		calls.Go(func() error {
-			reply, err := w.opts.Net.Call(ctx, node, raftnet.Bulk, peers.KindLetterRoute, body)
-			if err != nil {
-				return err
-			}
-			return json.Unmarshal(reply, &responses[i])
+		calls.Go(func() (err error) {
+			responses[i], err = routeCall.Do(ctx, w.opts.Net, node, req)
+			return err
 		})
 	}
 	err := calls.Wait()
@@ -108,14 +106,11 @@ func (w *Writer) newerRoute(ctx context.Context, req routeRequest, newest routeR
 	return newest, err
 }
 
-func (w *Writer) serveRoute(_ int32, body []byte) ([]byte, error) {
-	var req routeRequest
-	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, err
-	}
+// handleRoute returns the route by this node's metadata, within routeTimeout.
+func (w *Writer) handleRoute(_ int32, req routeRequest) (routeResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), routeTimeout)
 	defer cancel()
-	return json.Marshal(w.ownRoute(ctx, req))
+	return w.ownRoute(ctx, req), nil
 }
 
 // ownRoute takes the settings and their authors from the same view.

@@ -6,16 +6,14 @@ import (
 	"errors"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// A call of peers.KindDeadLetters has big-endian numbers:
-//
-//	partition (4 bytes) | length of the topic id (2) | topic id | record batch
-//
-// The reply is empty once the batch is stored as with acks=all. Any other means that it is too large.
-const prefixBytes = 6
+// lettersCall stores a batch as with acks=all.
+var lettersCall = peercall.NewCall(peercall.KindDeadLetters,
+	peercall.Binary(lettersRequest.encode, decodeLettersRequest),
+	peercall.Binary(lettersResponse.encode, decodeLettersResponse))
 
 var (
 	errMalformed = errors.New("a message with dead letters is malformed")
@@ -23,21 +21,51 @@ var (
 	errDiskFull  = errors.New("the leader's disk is full")
 )
 
-func encode(id peers.PartitionID, batch []byte) []byte {
-	b := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(nil, uint32(id.Index)), uint16(len(id.TopicID)))
-	return append(append(b, id.TopicID...), batch...)
+// A lettersRequest travels with big-endian numbers:
+//
+//	partition (4 bytes) | length of the topic id (2) | topic id | record batch
+type lettersRequest struct {
+	partition peers.PartitionID
+	batch     []byte
 }
 
-func decode(b []byte) (id peers.PartitionID, batch []byte, err error) {
+const prefixBytes = 6 // before the topic id
+
+func (r lettersRequest) encode() []byte {
+	b := binary.BigEndian.AppendUint32(nil, uint32(r.partition.Index))
+	b = binary.BigEndian.AppendUint16(b, uint16(len(r.partition.TopicID)))
+	b = append(b, r.partition.TopicID...)
+	return append(b, r.batch...)
+}
+
+// decodeLettersRequest returns a request whose batch is part of b.
+func decodeLettersRequest(b []byte) (lettersRequest, error) {
 	if len(b) < prefixBytes {
-		return id, nil, errMalformed
+		return lettersRequest{}, errMalformed
 	}
-	end := prefixBytes + int(binary.BigEndian.Uint16(b[4:]))
-	if id.Index = int32(binary.BigEndian.Uint32(b)); len(b) < end || id.Index < 0 {
-		return id, nil, errMalformed
+	index := int32(binary.BigEndian.Uint32(b))
+	batchStart := prefixBytes + int(binary.BigEndian.Uint16(b[4:]))
+	if index < 0 || len(b) < batchStart {
+		return lettersRequest{}, errMalformed
 	}
-	id.TopicID = string(b[prefixBytes:end])
-	return id, b[end:], nil
+	id := peers.PartitionID{TopicID: string(b[prefixBytes:batchStart]), Index: index}
+	return lettersRequest{partition: id, batch: b[batchStart:]}, nil
+}
+
+// A lettersResponse is empty once the batch is stored. Any bytes mean that the batch is too large.
+type lettersResponse struct {
+	tooLarge bool
+}
+
+func (r lettersResponse) encode() []byte {
+	if r.tooLarge {
+		return []byte{1}
+	}
+	return nil
+}
+
+func decodeLettersResponse(b []byte) (lettersResponse, error) {
+	return lettersResponse{tooLarge: len(b) > 0}, nil
 }
 
 // send stores a batch through the partition's leader. After an error it may or may not be stored.
@@ -50,24 +78,22 @@ func (w *Writer) send(ctx context.Context, to route, batch []byte) error {
 	case w.opts.Self:
 		return w.store(ctx, to.id(), batch)
 	}
-	reply, err := w.opts.Net.Call(ctx, to.Leader, raftnet.Bulk, peers.KindDeadLetters, encode(to.id(), batch))
-	if err == nil && len(reply) > 0 {
+	response, err := lettersCall.Do(ctx, w.opts.Net, to.Leader, lettersRequest{partition: to.id(), batch: batch})
+	if response.tooLarge {
 		return partition.ErrTooLarge
 	}
 	return err
 }
 
-func (w *Writer) receive(_ int32, payload []byte) ([]byte, error) {
-	id, batch, err := decode(payload)
-	if err != nil {
-		return nil, err
-	}
+// handleLetters stores a peer's batch in a partition that this node leads.
+func (w *Writer) handleLetters(_ int32, req lettersRequest) (lettersResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	if err = w.store(ctx, id, batch); errors.Is(err, partition.ErrTooLarge) {
-		return []byte{1}, nil
+	err := w.store(ctx, req.partition, req.batch)
+	if errors.Is(err, partition.ErrTooLarge) {
+		return lettersResponse{tooLarge: true}, nil
 	}
-	return nil, err
+	return lettersResponse{}, err
 }
 
 func (w *Writer) store(ctx context.Context, id peers.PartitionID, batch []byte) error {

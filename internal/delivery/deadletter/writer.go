@@ -127,8 +127,8 @@ func New(opts Options) (*Writer, error) {
 		opts: opts, notified: make(chan *partition.Partition, 1024),
 		jobs: map[origin]*job{}, lanes: map[laneKey]*lane{},
 	}
-	opts.Net.HandleWaiting(peers.KindDeadLetters, w.receive)
-	opts.Net.HandleWaiting(peers.KindLetterRoute, w.serveRoute)
+	lettersCall.Handle(opts.Net, w.handleLetters)
+	routeCall.Handle(opts.Net, w.handleRoute)
 	opts.Board.Watch(w.scarceProblems)
 	return w, w.metrics.register(opts.Registerer)
 }

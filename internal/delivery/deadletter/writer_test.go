@@ -10,7 +10,9 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/model/share"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 	"github.com/raftsman/raftsman/internal/testkit/replicatest"
 )
 
@@ -19,7 +21,9 @@ func TestPeersConfirmOnlyStoredLetters(t *testing.T) {
 	f := func(topicID string, size int, full bool, wantReply int, want error) {
 		t.Helper()
 		w := Writer{opts: Options{Replicas: replicas, DiskFull: func() bool { return full }}}
-		reply, err := w.receive(2, encode(peers.PartitionID{TopicID: topicID}, batchAt(0, size)))
+		var net peertest.Loopback
+		lettersCall.Handle(&net, w.handleLetters)
+		reply, err := net.Deliver(peercall.KindDeadLetters.Number, lettersRequest{peers.PartitionID{TopicID: topicID}, batchAt(0, size)}.encode())
 		if o, _ := p.Offsets(); len(reply) != wantReply || !errors.Is(err, want) || o.HighWatermark != 1 {
 			t.Errorf("got %v, %v with %d letters", reply, err, o.HighWatermark)
 		}

@@ -34,7 +34,7 @@ func (s *Service) list(ctx context.Context, mirror string) (all map[string]local
 			continue
 		}
 		wg.Go(func() {
-			got, _ := send(ctx, s, node, message{Mirror: mirror, List: true}, s.inventory) // its coordinators count as not ready
+			got, _ := s.inventoryAt(ctx, node, mirror) // after a failure, its coordinators count as not ready
 			mu.Lock()
 			defer mu.Unlock()
 			responses[node] = got
@@ -80,4 +80,15 @@ func (s *Service) inventory(ctx context.Context, msg message) inventory {
 		all[index] = slices.Collect(maps.Values(groups))
 	}
 	return all
+}
+
+// inventoryAt returns a mirror's inventory on a node, which may be this one.
+func (s *Service) inventoryAt(ctx context.Context, node int32, mirror string) (inventory, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	msg := message{Mirror: mirror, List: true}
+	if node == s.opts.Self {
+		return s.inventory(ctx, msg), nil
+	}
+	return listCall.Do(ctx, s.opts.Net, node, msg)
 }

@@ -25,9 +25,7 @@ package offsets
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -43,10 +41,12 @@ import (
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 const (
 	commitTimeout = 5 * time.Second
+	callTimeout   = commitTimeout + time.Second
 	// A node gets another message for what exceeds these.
 	maxMessageBytes, maxMessageGroups = 8 << 20, 10_000
 )
@@ -73,11 +73,17 @@ type Service struct {
 // New must be called before the network starts.
 func New(opts Options) *Service {
 	s := &Service{opts: opts}
-	opts.Net.Handle(peers.KindMirrorOffsets, s.handle)
+	offsetsCall.Handle(opts.Net, s.handleMessage)
 	return s
 }
 
-// message is the body of peers.KindMirrorOffsets. The response has an outcome for each commit.
+var (
+	offsetsCall = peercall.JSONCall[message, any](peercall.KindMirrorOffsets)
+	commitCall  = peercall.WithResponse[[]outcome](offsetsCall) // has an outcome for each commit
+	listCall    = peercall.WithResponse[inventory](offsetsCall) // for a message with List
+)
+
+// A message brings a mirror's commits to a node's coordinators, or requests their inventory.
 type message struct {
 	Mirror  string   `json:"mirror"`
 	Commits []commit `json:"commits,omitempty"`
@@ -176,7 +182,7 @@ func (s *Service) deliver(ctx context.Context, all message) map[string]outcome {
 	for node, commits := range shares {
 		wg.Go(func() {
 			for _, msg := range all.split(commits) {
-				got, err := send(ctx, s, node, msg, s.apply)
+				got, err := s.applyAt(ctx, node, msg)
 				if err != nil {
 					s.opts.Logger.Debug("cannot send mirrored group offsets", "mirror", msg.Mirror, "node", node, "err", err)
 					return
@@ -206,34 +212,24 @@ func (m message) split(commits []commit) (all []message) {
 	return append(all, m)
 }
 
-// send calls serve instead if the node is this one.
-func send[T any](ctx context.Context, s *Service, node int32, msg message, serve func(context.Context, message) T) (resp T, err error) {
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout+time.Second)
+// applyAt runs apply on a node, which may be this one.
+func (s *Service) applyAt(ctx context.Context, node int32, msg message) ([]outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if node == s.opts.Self {
-		return serve(ctx, msg), nil
+		return s.apply(ctx, msg), nil
 	}
-	body, err := json.Marshal(msg)
-	if err == nil {
-		body, err = s.opts.Net.Call(ctx, node, raftnet.Bulk, peers.KindMirrorOffsets, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &resp)
-	}
-	return resp, err
+	return commitCall.Do(ctx, s.opts.Net, node, msg)
 }
 
-func (s *Service) handle(from int32, body []byte) ([]byte, error) {
-	var msg message
-	if err := json.Unmarshal(body, &msg); err != nil {
-		return nil, fmt.Errorf("mirrored offsets of node %d: %w", from, err)
-	}
+// handleMessage returns the inventory if a peer requests it, and otherwise the outcomes of the peer's commits.
+func (s *Service) handleMessage(_ int32, msg message) (any, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()
 	if msg.List {
-		return json.Marshal(s.inventory(ctx, msg))
+		return s.inventory(ctx, msg), nil
 	}
-	return json.Marshal(s.apply(ctx, msg))
+	return s.apply(ctx, msg), nil
 }
 
 // apply gives the commits to this node's coordinators, and waits for them.

@@ -14,8 +14,8 @@ package featurelevel
 //     (replica/partition/kinds.go) has a feature level. Switches, redrives, counts of dropped jobs and copied
 //     acknowledgements need level 7, and the offsets of dropped jobs level 9. The replica stops at the entry.
 //   - Segments and indexes (storage/seglog/doc.go): Kafka's batch format 2; 1. The index is rebuilt.
-//   - Peer protocol (raftnet/doc.go) and its message kinds (cluster/peers/kinds.go): negotiated. Unknown kinds are
-//     refused.
+//   - Peer protocol (raftnet/doc.go) and its message kinds (raftnet/peercall/kinds.go): negotiated. Unknown kinds
+//     are refused.
 //   - Group records (coordinator/group/doc.go): Kafka's; those of KIP-848 groups need level 4, and those of share
 //     groups level 6. From level 7, a tagged field says who has set an offset of a mirrored topic. The record or field
 //     is skipped.

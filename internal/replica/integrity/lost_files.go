@@ -2,7 +2,6 @@ package integrity
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,7 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -65,6 +64,8 @@ func (in *Service) checkSegments(o *replica.LocalPartition) (whole bool, checked
 	return len(lost) == 0, checked
 }
 
+var copiesCall = peercall.JSONCall[copiesRequest, copiesReply](peercall.KindCopies)
+
 // copiesRequest asks a node to look up its files of the partitions that it shares with another node.
 type copiesRequest struct {
 	SharedWith int32 `json:"shared_with"`
@@ -74,16 +75,8 @@ type copiesReply struct {
 	Lost int `json:"lost"` // partitions that lack a file
 }
 
-func (in *Service) handleCopies(_ int32, msg []byte) ([]byte, error) {
-	var r copiesRequest
-	if err := json.Unmarshal(msg, &r); err != nil {
-		return nil, fmt.Errorf("check files: %w", err)
-	}
-	reply, err := in.checkCopies(r)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(reply)
+func (in *Service) handleCopies(_ int32, r copiesRequest) (copiesReply, error) {
+	return in.checkCopies(r)
 }
 
 func (in *Service) checkCopies(r copiesRequest) (reply copiesReply, err error) {
@@ -115,7 +108,7 @@ func (in *Service) MissingCopies(ctx context.Context, node int32) []health.Obsta
 	var wg sync.WaitGroup
 	for i, id := range others {
 		wg.Go(func() {
-			if reply, err := in.askCopies(ctx, id, copiesRequest{node}); err != nil {
+			if reply, err := in.checkCopiesAt(ctx, id, copiesRequest{node}); err != nil {
 				found[i].What = fmt.Sprintf("copies could be missing: node %d has not confirmed its files (%v)", id, err)
 			} else if reply.Lost > 0 {
 				found[i].What = fmt.Sprintf("copies would be missing: node %d has lost files of %d of the partitions", id, reply.Lost)
@@ -126,10 +119,10 @@ func (in *Service) MissingCopies(ctx context.Context, node int32) []health.Obsta
 	return slices.DeleteFunc(found, func(o health.Obstacle) bool { return o.What == "" })
 }
 
-func (in *Service) askCopies(ctx context.Context, node int32, r copiesRequest) (reply copiesReply, err error) {
+// checkCopiesAt runs checkCopies on a node, which may be this one.
+func (in *Service) checkCopiesAt(ctx context.Context, node int32, r copiesRequest) (copiesReply, error) {
 	if node == in.Self {
 		return in.checkCopies(r)
 	}
-	err = in.callJSON(ctx, node, peers.KindCopies, r, &reply)
-	return reply, err
+	return copiesCall.Do(ctx, in.Host.Net(), node, r)
 }

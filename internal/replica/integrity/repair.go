@@ -2,7 +2,6 @@ package integrity
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,10 +46,10 @@ type repairer struct {
 	one          sync.Mutex              // held while a segment is mended
 	placeholders map[corruptSegment]bool // segments that wait for another replica's; guarded by one
 
-	mu      sync.Mutex
-	damaged map[corruptSegment]*corruption
-	others  map[int32]corruptReplicas // by node
-	told    bool                      // the peers know of damage here
+	mu              sync.Mutex
+	damaged         map[corruptSegment]*corruption
+	others          map[int32]corruptReplicas // by node
+	reportedCorrupt bool                      // the last list that was sent was not empty
 
 	mended prometheus.Counter
 }
@@ -140,7 +139,7 @@ func (m *repairer) announce(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
-		m.tell()
+		m.reportCorrupt()
 		select {
 		case <-ctx.Done():
 			return
@@ -314,22 +313,16 @@ func (in *Service) repairSegment(ctx context.Context, r segmentRequest) (repairR
 	return repairReply{Mended: mended}, nil
 }
 
-// tell has the peers not count this node's damaged replicas as in sync.
-func (m *repairer) tell() {
+// reportCorrupt sends the peers this node's corrupt replicas, so that they do not count them as in sync.
+// Once the last one is repaired, it sends one empty list.
+func (m *repairer) reportCorrupt() {
 	m.mu.Lock()
 	replicas := m.ownLocked()
-	tell := len(replicas) > 0 || m.told
-	m.told = len(replicas) > 0
+	due := len(replicas) > 0 || m.reportedCorrupt
+	m.reportedCorrupt = len(replicas) > 0
 	m.mu.Unlock()
-	if !tell {
-		return
-	}
-	msg, err := json.Marshal(replicas)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode corrupt replicas: %v", err)) // plain numbers
-	}
-	for _, peer := range m.in.Peers.Peers() {
-		m.in.Host.Net().Send(peer, peers.KindCorrupt, msg)
+	if due {
+		corruptNotice.Send(m.in.Host.Net(), replicas, m.in.Peers.Peers()...)
 	}
 }
 
@@ -343,16 +336,11 @@ func (m *repairer) ownLocked() []uint64 {
 	return replicas
 }
 
-// hear takes in what another node says of its replicas.
-func (m *repairer) hear(from int32, msg []byte) ([]byte, error) {
-	var replicas []uint64
-	if err := json.Unmarshal(msg, &replicas); err != nil {
-		return nil, fmt.Errorf("corrupt replicas of node %d: %w", from, err)
-	}
+// handleCorrupt replaces the list of a peer's corrupt replicas.
+func (m *repairer) handleCorrupt(from int32, replicas []uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.others[from] = corruptReplicas{replicas, time.Now()}
-	return nil, nil
+	m.others[from] = corruptReplicas{replicas: replicas, at: time.Now()}
 }
 
 // isCorrupt says whether a replica, here or elsewhere, is known to be damaged.

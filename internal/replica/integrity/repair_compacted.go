@@ -14,7 +14,7 @@ import (
 // beginning of the damaged replica's log is replaced by the peer's. A replica that
 // is closed is opened with a stand-in for the segment first, and mended then.
 func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corruptSegment, closed *partition.CorruptError, peer cluster.Replica, q segmentRequest) (done bool, err error) {
-	reply, err := m.in.ask(ctx, peer.Node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: peer.ID, Layout: true})
+	reply, err := m.in.examineAt(ctx, peer.Node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: peer.ID, Layout: true})
 	if err != nil || reply.Layout == nil {
 		return false, err
 	}

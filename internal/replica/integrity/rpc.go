@@ -3,13 +3,12 @@ package integrity
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -24,6 +23,13 @@ const (
 	detailBatches = 4 * digestBatches
 	segmentPart   = 1 << 20 // bytes of a segment in one message
 	repairTimeout = 10 * time.Minute
+)
+
+var (
+	verifyCall    = peercall.JSONCall[verifyRequest, verifyReply](peercall.KindVerify)
+	segmentCall   = peercall.NewCall(peercall.KindSegment, peercall.JSON[segmentRequest](), peercall.Bytes())
+	repairCall    = peercall.JSONCall[segmentRequest, repairReply](peercall.KindRepair)
+	corruptNotice = peercall.JSONNotice[[]uint64](peercall.KindCorrupt) // replica ids
 )
 
 // verifyRequest asks a replica's node about it.
@@ -85,41 +91,30 @@ type repairReply struct {
 	Mended bool `json:"mended"` // false: it was whole
 }
 
-// handleDigests answers the other nodes. It comes before the network starts.
-func (in *Service) handleDigests() {
-	net := in.Host.Net()
-	net.Handle(peers.KindVerify, func(_ int32, msg []byte) ([]byte, error) {
-		var r verifyRequest
-		if err := json.Unmarshal(msg, &r); err != nil {
-			return nil, fmt.Errorf("verify: %w", err)
-		}
-		reply, err := in.examine(r)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(reply)
-	})
-	net.Handle(peers.KindSegment, func(_ int32, msg []byte) ([]byte, error) {
-		var r segmentRequest
-		if err := json.Unmarshal(msg, &r); err != nil {
-			return nil, fmt.Errorf("segment: %w", err)
-		}
-		return in.readSegment(r)
-	})
-	net.Handle(peers.KindRepair, func(_ int32, msg []byte) ([]byte, error) {
-		var r segmentRequest
-		if err := json.Unmarshal(msg, &r); err != nil {
-			return nil, fmt.Errorf("repair: %w", err)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
-		defer cancel()
-		reply, err := in.repairSegment(ctx, r)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(reply)
-	})
-	net.Handle(peers.KindCorrupt, in.repairer.hear)
+// listen handles the peers' messages. It is called before the network starts.
+func (in *Service) listen(net peercall.Receiver) {
+	verifyCall.Handle(net, in.handleVerify)
+	segmentCall.Handle(net, in.handleSegment)
+	repairCall.Handle(net, in.handleRepair)
+	corruptNotice.Handle(net, in.repairer.handleCorrupt)
+	probeCall.Handle(net, in.handleProbe)
+	uploadCall.Handle(net, in.handleUpload)
+	copiesCall.Handle(net, in.handleCopies)
+}
+
+func (in *Service) handleVerify(_ int32, r verifyRequest) (verifyReply, error) {
+	return in.examine(r)
+}
+
+func (in *Service) handleSegment(_ int32, r segmentRequest) ([]byte, error) {
+	return in.readSegment(r)
+}
+
+// handleRepair repairs a segment of this node, within repairTimeout.
+func (in *Service) handleRepair(_ int32, r segmentRequest) (repairReply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
+	defer cancel()
+	return in.repairSegment(ctx, r)
 }
 
 // replica returns an open replica by its id.
@@ -212,28 +207,12 @@ func (in *Service) readSegment(r segmentRequest) ([]byte, error) {
 	return nil, fmt.Errorf("segment %d of replica %d: %d of %d bytes at %d: %w", r.Segment, r.Replica, got, len(buf), r.Pos, err)
 }
 
-// ask sends a message to a node, or answers it itself.
-func (in *Service) ask(ctx context.Context, node int32, r verifyRequest) (reply verifyReply, err error) {
+// examineAt runs examine on a node, which may be this one.
+func (in *Service) examineAt(ctx context.Context, node int32, r verifyRequest) (verifyReply, error) {
 	if node == in.Self {
 		return in.examine(r)
 	}
-	err = in.callJSON(ctx, node, peers.KindVerify, r, &reply)
-	return reply, err
-}
-
-func (in *Service) callJSON(ctx context.Context, node int32, kind byte, request, reply any) error {
-	msg, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	answer, err := in.Host.Net().Call(ctx, node, raftnet.Bulk, kind, msg)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(answer, reply); err != nil {
-		return fmt.Errorf("answer of node %d: %w", node, err)
-	}
-	return nil
+	return verifyCall.Do(ctx, in.Host.Net(), node, r)
 }
 
 // fetchSegment reads a segment of another node's replica.
@@ -245,11 +224,7 @@ func (in *Service) fetchSegment(ctx context.Context, node int32, r segmentReques
 			if err := in.Scheduler.Bulk(ctx, in.repairer.pace, int64(q.Bytes)); err != nil {
 				return done, err
 			}
-			msg, err := json.Marshal(q)
-			if err != nil {
-				return done, err
-			}
-			got, err := in.Host.Net().Call(ctx, node, raftnet.Bulk, peers.KindSegment, msg)
+			got, err := segmentCall.Do(ctx, in.Host.Net(), node, q)
 			if err != nil {
 				return done, err
 			}

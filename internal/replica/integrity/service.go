@@ -64,9 +64,7 @@ func New(opts Options) (in *Service, err error) {
 	if in.scrubber, err = in.newScrubber(); err != nil {
 		return nil, err
 	}
-	in.handleDigests()
-	in.handleTiering()
-	in.Host.Net().Handle(peers.KindCopies, in.handleCopies)
+	in.listen(in.Host.Net())
 	return in, nil
 }
 
@@ -97,6 +95,6 @@ func (in *Service) CompactedAt(ctx context.Context, id peers.PartitionID, replic
 	if !known || !in.Peers.Alive(node) {
 		return 0, fmt.Errorf("the node of replica %d does not respond", replica)
 	}
-	reply, err := in.ask(ctx, node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: replica, Compacted: true})
+	reply, err := in.examineAt(ctx, node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: replica, Compacted: true})
 	return reply.Compacted, err
 }

@@ -3,15 +3,13 @@ package integrity
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
@@ -24,6 +22,11 @@ const minOtherProbes = 2
 // any other once a node has confirmed the objects.
 const abstainAfter = 2 * time.Second
 
+var (
+	probeCall  = peercall.JSONCall[tiering.Probe, tiering.ProbeResult](peercall.KindProbeStore)
+	uploadCall = peercall.JSONCall[uploadRequest, peercall.None](peercall.KindUploadAgain)
+)
+
 // uploadRequest asks a partition's leader to upload a lost segment again.
 type uploadRequest struct {
 	TopicID   string         `json:"topic_id"`
@@ -32,25 +35,15 @@ type uploadRequest struct {
 	Lost      remote.Segment `json:"lost"`
 }
 
-// handleTiering responds to the other nodes. It is called before the network starts.
-func (in *Service) handleTiering() {
-	net := in.Host.Net()
-	net.Handle(peers.KindProbeStore, func(_ int32, msg []byte) ([]byte, error) {
-		var p tiering.Probe
-		if err := json.Unmarshal(msg, &p); err != nil {
-			return nil, fmt.Errorf("probe of tiered storage: %w", err)
-		}
-		return json.Marshal(in.Tiering.Probe(p))
-	})
-	net.Handle(peers.KindUploadAgain, func(_ int32, msg []byte) ([]byte, error) {
-		var r uploadRequest
-		if err := json.Unmarshal(msg, &r); err != nil {
-			return nil, fmt.Errorf("repair of tiered storage: %w", err)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
-		defer cancel()
-		return []byte("{}"), in.uploadAgain(ctx, r)
-	})
+func (in *Service) handleProbe(_ int32, p tiering.Probe) (tiering.ProbeResult, error) {
+	return in.Tiering.Probe(p), nil
+}
+
+// handleUpload uploads a lost segment again, within repairTimeout.
+func (in *Service) handleUpload(_ int32, r uploadRequest) (peercall.None, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
+	defer cancel()
+	return peercall.None{}, in.uploadAgain(ctx, r)
 }
 
 // ProbeOthers implements tiering.Options.ProbeOthers. A node that fails is left out, unless it has a replica.
@@ -122,7 +115,7 @@ func probeAll(ctx context.Context, nodes []int32, replicas int, ask func(context
 func (in *Service) probeAt(ctx context.Context, node int32, p tiering.Probe) (r tiering.ProbeResult) {
 	var failed error
 	skipped := in.probes.do(node, func() bool {
-		failed = in.callJSON(ctx, node, peers.KindProbeStore, p, &r)
+		r, failed = probeCall.Do(ctx, in.Host.Net(), node, p)
 		return failed == nil && (r.Error == "" || r.Missing)
 	})
 	if err := cmp.Or(skipped, failed); err != nil {
@@ -146,7 +139,8 @@ func (in *Service) repairObject(ctx context.Context, topicID string, index int32
 	if leader.Node == in.Self {
 		return in.uploadAgain(ctx, r)
 	}
-	return in.callJSON(ctx, leader.Node, peers.KindUploadAgain, r, new(struct{}))
+	_, err = uploadCall.Do(ctx, in.Host.Net(), leader.Node, r)
+	return err
 }
 
 func (in *Service) uploadAgain(ctx context.Context, r uploadRequest) error {

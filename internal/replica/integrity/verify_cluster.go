@@ -171,7 +171,7 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 				ctx, cancel := context.WithTimeout(ctx, timeout)
 				defer cancel()
 				q.TopicID, q.Partition, q.Replica = c.topicID, c.tp.Partition, r.ID
-				r.reply, r.err = c.v.in.ask(ctx, r.Node, q)
+				r.reply, r.err = c.v.in.examineAt(ctx, r.Node, q)
 			})
 		}
 		wg.Wait()

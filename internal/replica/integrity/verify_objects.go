@@ -94,7 +94,7 @@ func (in *Service) findLeader(ctx context.Context, topicID string, index int32) 
 		up := slices.DeleteFunc(slices.Concat(a.Replicas, a.Former), func(r cluster.Replica) bool { return r.Node != in.Self && !in.Peers.Alive(r.Node) })
 		for _, r := range up {
 			asking, cancel := context.WithTimeout(ctx, verifyPatience/2)
-			reply, err := in.ask(asking, r.Node, verifyRequest{TopicID: topicID, Partition: index, Replica: r.ID, Tiers: true})
+			reply, err := in.examineAt(asking, r.Node, verifyRequest{TopicID: topicID, Partition: index, Replica: r.ID, Tiers: true})
 			if cancel(); err == nil && reply.Tiers != nil {
 				return remote.History{State: *reply.Tiers, Epochs: reply.Epochs}, r, nil
 			}

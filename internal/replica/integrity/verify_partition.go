@@ -8,7 +8,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -209,7 +208,7 @@ func (c *comparison) proveAll(ctx context.Context, found []Difference) error {
 func (c *comparison) prove(ctx context.Context, at *Copy) (why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	reply, err := c.v.in.ask(ctx, at.Node, verifyRequest{TopicID: c.topicID, Partition: c.tp.Partition, Replica: at.Replica, Prove: &at.Segment})
+	reply, err := c.v.in.examineAt(ctx, at.Node, verifyRequest{TopicID: c.topicID, Partition: c.tp.Partition, Replica: at.Replica, Prove: &at.Segment})
 	if err != nil {
 		return "", c.incomplete(cluster.Replica{Node: at.Node, ID: at.Replica},
 			fmt.Sprintf("the checksum of its segment %d could not be asked for: %v", at.Segment, err))
@@ -254,7 +253,7 @@ func (c *comparison) repair(ctx context.Context, r *verified, segment int64) str
 	if r.Node == c.v.in.Self {
 		_, err = c.v.in.repairSegment(ctx, q)
 	} else {
-		err = c.v.in.callJSON(ctx, r.Node, peers.KindRepair, q, &repairReply{})
+		_, err = repairCall.Do(ctx, c.v.in.Host.Net(), r.Node, q)
 	}
 	r.fixed[segment] = repairMended
 	if err != nil {

@@ -40,7 +40,7 @@ func (c *comparison) decodeUpTo(ctx context.Context, to int64) error {
 	for c.decoded < to && len(c.replicas) > 0 {
 		r, from := c.replicas[0].Replica, c.decoded
 		asking, cancel := context.WithTimeout(ctx, verifyTimeout)
-		reply, err := c.v.in.ask(asking, r.Node, verifyRequest{
+		reply, err := c.v.in.examineAt(asking, r.Node, verifyRequest{
 			TopicID: c.topicID, Partition: c.tp.Partition, Replica: r.ID,
 			Digest: &seglog.DigestRequest{From: from, To: to, Decode: true, Cursor: cursor},
 		})

@@ -106,22 +106,23 @@ func (m *Monitor) followOutages(now time.Time) {
 	}
 }
 
-// hearReport takes in a peer's report.
-func (m *Monitor) hearReport(from int32, msg []byte) ([]byte, error) {
-	_, err := m.slow.hear(from, msg)
-	m.slow.mu.Lock()
-	closed := m.slow.peers[from].Closed
-	if s := m.slow.peers[from].Space; s != nil && *s != m.Disks.of(from) {
+// handleReport stores a peer's report, and acts at once on what should not wait for the next check.
+func (m *Monitor) handleReport(from int32, report diskReport) {
+	m.slow.store(from, report)
+
+	spaceChanged := report.Space != nil && *report.Space != m.Disks.of(from)
+	if spaceChanged {
 		notify(m.Disks.Data.Due)
 	}
-	m.slow.mu.Unlock()
-	if w := m.condition.witness.Load(); w != nil && len(*w) > 0 {
+	witnessed := m.condition.witness.Load()
+	if witnessed != nil && len(*witnessed) > 0 {
 		m.followOutages(time.Now()) // clients must not be sent to a node that has just died
 	}
-	if m.Unlisted(from) || slices.ContainsFunc(closed, func(node int32) bool { return !m.Unlisted(node) }) {
+	listed := func(node int32) bool { return !m.Unlisted(node) }
+	listingMayChange := !listed(from) || slices.ContainsFunc(report.Closed, listed)
+	if listingMayChange {
 		m.followUnlisted(time.Now())
 	}
-	return nil, err
 }
 
 // measureCondition is called once a second. write is what a durable write takes.

@@ -5,7 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
 )
 
 // What peers say of this node's replicas counts for a while, and nonsense does no
@@ -13,15 +14,11 @@ import (
 func TestToldLag(t *testing.T) {
 	var s slowDisk
 	for node, ms := range map[int32]int64{1: 0, 2: 1500, 3: -5, 4: math.MaxInt64, 5: math.MinInt64} {
-		msg, err := cluster.Encode(diskReport{Behind: ms})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s.hear(node, msg); err != nil {
-			t.Fatal(err)
-		}
+		s.store(node, diskReport{Behind: ms})
 	}
-	if _, err := s.hear(6, []byte(`{"behind_ms":1e400}`)); err == nil {
+	net := &peertest.Loopback{From: 6}
+	diskNotice.Handle(net, s.store)
+	if _, err := net.Deliver(peercall.KindDisk.Number, []byte(`{"behind_ms":1e400}`)); err == nil {
 		t.Error("a number that is none was taken")
 	}
 	now := time.Now()

@@ -98,7 +98,7 @@ func New(opts Options) (*Monitor, error) {
 		}
 		m.followUnlisted(time.Now())
 	})
-	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
+	diskNotice.Handle(opts.Host.Net(), m.handleReport)
 	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }
 

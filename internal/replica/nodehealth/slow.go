@@ -2,7 +2,6 @@ package nodehealth
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/watchdog"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet/peercall"
 )
 
 // A disk that is merely slow answers, and makes every partition that its node
@@ -43,6 +42,8 @@ const (
 	// staleReport is how long a peer's report counts.
 	staleReport = 3*slowCheck + slowCheck/2
 )
+
+var diskNotice = peercall.JSONNotice[diskReport](peercall.KindDisk)
 
 // diskReport is what a node says of the writes to its log.
 type diskReport struct {
@@ -135,19 +136,14 @@ func (s *slowDisk) milliseconds() int64 {
 	return max(cluster.Round(s.median.Load()/int64(time.Millisecond)), 1)
 }
 
-// hear takes in a peer's report.
-func (s *slowDisk) hear(from int32, msg []byte) ([]byte, error) {
-	var d diskReport
-	if err := json.Unmarshal(msg, &d); err != nil {
-		return nil, fmt.Errorf("disk of node %d: %w", from, err)
-	}
+// store replaces a peer's last report.
+func (s *slowDisk) store(from int32, report diskReport) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.peers == nil {
 		s.peers = make(map[int32]heardReport)
 	}
-	s.peers[from] = heardReport{d, time.Now()}
-	return nil, nil
+	s.peers[from] = heardReport{diskReport: report, at: time.Now()}
 }
 
 // fresh are the reports that count.
@@ -250,11 +246,7 @@ func (m *Monitor) sendReportLocked(own diskReport) {
 		if b := m.lags.of(peer).behind; b >= leastLag {
 			own.Behind = b.Milliseconds()
 		}
-		msg, err := cluster.Encode(own)
-		if err != nil {
-			panic(fmt.Sprintf("BUG: encode a report: %v", err)) // plain numbers
-		}
-		m.Host.Net().Send(peer, peers.KindDisk, msg)
+		diskNotice.Send(m.Host.Net(), own, peer)
 	}
 }
 

@@ -3,6 +3,7 @@
 package roundtrip
 
 import (
+	"encoding"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -21,13 +22,7 @@ import (
 // enumeration. Each of notStored has the form "Type: field field". Those fields stay zero, and are not compared.
 func Check[T any](t testing.TB, trip func(*T) (T, error), notStored ...string) {
 	t.Helper()
-	w := walker{skip: map[string]bool{}}
-	for _, line := range notStored {
-		name, fields, _ := strings.Cut(line, ":")
-		for field := range strings.FieldsSeq(fields) {
-			w.skip[name+"."+field] = false
-		}
-	}
+	w := newWalker(notStored)
 	for round, booleans := 0, 0; round <= booleans; round++ {
 		var want T
 		f := filler{falseAt: round}
@@ -80,11 +75,56 @@ func Each[E any](root any, change func(*E)) {
 	})
 }
 
+// Unset returns the fields, as "Type.field", that are zero or empty wherever they occur within the value
+// that root points to. If that whole value is unset, and is no struct, it returns its type. notStored is as for Check.
+func Unset(root any, notStored ...string) []string {
+	value := reflect.ValueOf(root).Elem()
+	if value.Kind() != reflect.Struct && isEmpty(value) {
+		return []string{value.Type().String()}
+	}
+	w := newWalker(notStored)
+	isSet := map[string]bool{}
+	w.walk(root, func(_ string, v reflect.Value) bool {
+		if _, ok := v.Interface().(encoding.TextMarshaler); ok {
+			return false // it is stored whole, as a time or an address is
+		}
+		if v.Kind() == reflect.Struct {
+			for field, f := range v.Fields() {
+				name := v.Type().Name() + "." + field.Name
+				_, skipped := w.skip[name]
+				isSet[name] = isSet[name] || skipped || !isEmpty(f)
+			}
+		}
+		return true
+	})
+	maps.DeleteFunc(isSet, func(_ string, set bool) bool { return set })
+	return slices.Sorted(maps.Keys(isSet))
+}
+
+func isEmpty(v reflect.Value) bool {
+	if v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
+		return v.Len() == 0
+	}
+	return v.IsZero()
+}
+
 // A visitor gets a settable value, and reports whether the walk goes on into it.
 type visitor func(path string, v reflect.Value) bool
 
 type walker struct {
 	skip map[string]bool // by "Type.field": whether a walk has met it
+}
+
+// newWalker returns a walker that skips the fields in notStored, whose lines have the form "Type: field field".
+func newWalker(notStored []string) walker {
+	w := walker{skip: map[string]bool{}}
+	for _, line := range notStored {
+		name, fields, _ := strings.Cut(line, ":")
+		for field := range strings.FieldsSeq(fields) {
+			w.skip[name+"."+field] = false
+		}
+	}
+	return w
 }
 
 func (w walker) walk(root any, visit visitor) { w.value("", reflect.ValueOf(root).Elem(), visit) }

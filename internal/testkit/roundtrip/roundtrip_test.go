@@ -77,3 +77,19 @@ func TestRecursiveTypesEnd(t *testing.T) {
 		return ThroughJSON(l)
 	})
 }
+
+func TestUnsetFieldsAreReported(t *testing.T) {
+	f := func(want string, root any, notStored ...string) {
+		t.Helper()
+		if got := strings.Join(Unset(root, notStored...), " "); got != want {
+			t.Errorf("%+v has the unset fields %q, want %q", root, got, want)
+		}
+	}
+	full := inner{N: 1, A: true, B: true, At: time.Unix(1, 0)}
+	f("", &full)
+	f("inner.At inner.B", &inner{N: 1, A: true})
+	f("", &[]inner{{}, full})
+	f("[]int", &[]int{})
+	f("outer.ByName outer.hidden", &outer{List: []inner{full}, ByName: map[string]*inner{}})
+	f("inner.A inner.At inner.B", &outer{ByName: map[string]*inner{"a": {N: 1}}}, "outer: List hidden")
+}

@@ -1,0 +1,13 @@
+package clientlist
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
+)
+
+func TestPeerMessagesKeepTheirBytes(t *testing.T) {
+	golden := peertest.ReadGolden(t)
+	peertest.CheckCall(golden, listCall)
+	peertest.CheckCall(golden, disconnectCall)
+}

@@ -1,0 +1,12 @@
+package clustertime
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
+)
+
+func TestPeerMessagesKeepTheirBytes(t *testing.T) {
+	golden := peertest.ReadGolden(t)
+	peertest.CheckCall(golden, clockCall)
+}

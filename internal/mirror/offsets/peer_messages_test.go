@@ -1,0 +1,13 @@
+package offsets
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/peertest"
+)
+
+func TestPeerMessagesKeepTheirBytes(t *testing.T) {
+	golden := peertest.ReadGolden(t)
+	peertest.CheckCall(golden, commitCall)
+	peertest.CheckCall(golden, listCall)
+}
