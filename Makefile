@@ -36,8 +36,10 @@ QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/sto
 SWEEPS      := ^Test(.*Model|SplitModelNeedsEachRule|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
 
 .PHONY: help
-help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ Build
 
 .PHONY: build
 build: ## build bin/raftsman, static
@@ -52,9 +54,59 @@ build-etcd: ## build bin/etcd and bin/etcdctl from the pinned modules, static
 	$(STATIC) -o bin/etcd ./deploy/etcd/cmd/etcd
 	$(STATIC) -o bin/etcdctl ./deploy/etcd/cmd/etcdctl
 
+.PHONY: build-releases
+build-releases: ## build the commits in test/compat/releases.txt from git history
+	./test/compat/build.sh
+
+.PHONY: build-macos
+build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
+	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
+
 .PHONY: proto
 proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
 	go generate ./api/...
+
+.PHONY: image
+image: build ## build the container image raftsman:dev from bin/raftsman
+	docker build -q -t raftsman:dev --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -f deploy/Dockerfile.binary bin
+
+.PHONY: image-etcd
+image-etcd: build-etcd ## build the container image raftsman-etcd:dev, where the official one can't be pulled
+	docker build -q -t raftsman-etcd:dev -f deploy/etcd/Dockerfile bin
+
+# What is published is built with the scripts' own flags.
+packages release: GOFLAGS := $(OWN_GOFLAGS)
+
+.PHONY: packages
+packages: ## build .deb and .rpm of raftsman into dist/, for this machine or for ARCHS="amd64 arm64"
+	./deploy/packages/build.sh
+
+.PHONY: release
+release: ## build packages, archives, images, the chart, bills of materials and checksums into dist/
+	./deploy/release.sh
+
+.PHONY: clean
+clean: ## remove what was built
+	rm -rf bin dist
+
+##@ Run with Docker Compose
+
+COMPOSE ?= $(shell command -v docker-compose >/dev/null && echo docker-compose || echo docker compose)
+
+.PHONY: up
+up: image ## build what is missing and start three etcd and three workers
+	@export ETCD_IMAGE="$${ETCD_IMAGE:-$(ETCD_IMAGE_OFFICIAL)}"; \
+	if ! docker image inspect "$$ETCD_IMAGE" >/dev/null 2>&1 && ! docker pull -q "$$ETCD_IMAGE" 2>/dev/null; then \
+		echo "$$ETCD_IMAGE can't be pulled: building etcd from source"; \
+		$(MAKE) --no-print-directory image-etcd && export ETCD_IMAGE=raftsman-etcd:dev; \
+	fi; \
+	$(COMPOSE) up -d && echo "brokers: $$(./deploy/brokers.sh)" && echo "schema registry: http://127.0.0.1:$${HTTP_PORT:-8080}/registry"
+
+.PHONY: down
+down: ## stop the containers; their data stays (docker-compose down -v removes it)
+	$(COMPOSE) stop
+
+##@ Test with nothing but Go
 
 .PHONY: test
 test: ## the quick tests, with clusters in simulated time; needs only Go; PKG=./internal/cli RUN=TestName for some
@@ -64,32 +116,15 @@ test: ## the quick tests, with clusters in simulated time; needs only Go; PKG=./
 test-tcp: ## the same in real time over TCP, with an unchanged Go
 	@$(TEST) -tags invariants $(IN_MEMORY) -short -p 4 -parallel 8 -timeout 20m -run '$(value RUN)' $(or $(PKG),$(QUICK)) $(ARGS)
 
-.PHONY: check
-check: lint build-macos test-examples test-long test-simulation test-race ## lint, the macOS builds, the examples, long tests, a short simulation, the race detector; needs a C compiler
-
-.PHONY: lint
-lint: lint-patches lint-new-files lint-go ## all Go files, new files in other languages, and that planted bugs apply; needs shellcheck
-
-lint-%:
-	./test/lint/$*.sh
-
 .PHONY: test-long
 test-long: ## the tests that -short skips or shortens, on disk, and the build tag next
 	./test/long.sh env $(TEST) -tags invariants -p 2 -parallel 8 -timeout 20m
 	$(TEST) ./internal/storage/vfs
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
-.PHONY: test-chart
-test-chart: build ## lint and render the Helm chart; installs Helm, unless HELM=PATH names one
-	HELM=$${HELM:-$$(./deploy/helm/install-helm.sh)} && export HELM && $(TEST) -tags chart ./test/chart
-
 .PHONY: test-examples
 test-examples: ## the examples of pkg/, in a module with another path
 	CGO_ENABLED=0 ./test/examples.sh $(BUILD) -vet=off -count=1
-
-.PHONY: build-macos
-build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
-	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
 
 .PHONY: test-simulation
 test-simulation: ## scenarios in simulated time, and 15 minutes of faults with the operator, which must replay
@@ -99,9 +134,16 @@ test-simulation: ## scenarios in simulated time, and 15 minutes of faults with t
 test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd must level off; needs Linux
 	$(TEST) $(IN_MEMORY) -tags ageing ./test/ageing $(AGEING)
 
-.PHONY: ageing
-ageing: ## the same with 100,000 operations, and a table of each quantity
-	$(MAKE) --no-print-directory test-ageing AGEING='-v -timeout 0 -ids 100 -rounds 10'
+##@ Check before a large change
+
+.PHONY: check
+check: lint build-macos test-examples test-long test-simulation test-race ## lint, the macOS builds, the examples, long tests, a short simulation, the race detector; needs a C compiler
+
+.PHONY: lint
+lint: lint-patches lint-new-files lint-go ## all Go files, new files in other languages, and that planted bugs apply; needs shellcheck
+
+lint-%:
+	./test/lint/$*.sh
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
@@ -116,18 +158,29 @@ test-race-core: ## the race detector on storage, replication, partitions and tie
 precompile: ## fill the build cache for test-race
 	@CGO_ENABLED=1 go list $(BUILD) -race -tags invariants -export -test -deps $(QUICK) >/dev/null
 
-.PHONY: build-releases
-build-releases: ## build the commits in test/compat/releases.txt from git history
-	./test/compat/build.sh
-
 .PHONY: test-compat
 test-compat: export RAFTSMAN_RELEASES := last
 test-compat: build build-etcd build-releases ## the previous release's documented commands, examples and names still work; needs Linux, curl and jq
 	$(TEST) $(IN_MEMORY) -timeout 20m -parallel 6 -tags compat -run '$(value RUN)' ./test/compat
 
-.PHONY: compat-planted
-compat-planted: build build-etcd ## break compatibility in copies of the code; the checks must find each break
-	@./test/compat/planted.sh $(PLANTED)
+.PHONY: test-chart
+test-chart: build ## lint and render the Helm chart; installs Helm, unless HELM=PATH names one
+	HELM=$${HELM:-$$(./deploy/helm/install-helm.sh)} && export HELM && $(TEST) -tags chart ./test/chart
+
+# The second tier. The first is .ci/run.
+SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
+	test-differential test-azure test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
+	mutations fuzz-planted compat-planted torture-planted
+
+.PHONY: soak
+soak: ## every other test, with a new seed; takes hours, needs root and can be resumed; SOAK=simulate or SKIP=test-kubernetes chooses stages
+	@./test/soak.sh $(filter-out $(SKIP),$(SOAK))
+
+##@ Test with real processes, clients and containers
+
+.PHONY: prepare
+prepare: ## install what lint and the system tests need, and start Docker; needs root on Debian
+	./test/system/prepare.sh
 
 .PHONY: test-system
 test-system: test-processes test-clients ## tests with real processes, clients and containers; needs root
@@ -138,10 +191,6 @@ SMOKE := README|Compose|UpgradeFromRelease|LeaderKilled|PowerLoss|RollingRestart
 test-smoke: ## ten system tests, one variant of each neighbour, and the Java and librdkafka clients; needs root
 	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE)|Neighbours.*)$$' ARGS='-short -skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
 	$(MAKE) --no-print-directory test-clients RUN='^TestMatrix$$/alone/^(java-4|librdkafka)$$'
-
-.PHONY: prepare
-prepare: ## install what lint and the system tests need, and start Docker; needs root on Debian
-	./test/system/prepare.sh
 
 NEXT_BINARY ?= build-next
 
@@ -202,6 +251,8 @@ test-differential: ## the same requests to Apache Kafka and to raftsman, and Avr
 record-requests: prepare build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs
 	cd test/clients && go test -count=1 -parallel 8 -timeout 20m -v -run '^TestRecord$$' . -record
 
+##@ Search for faults
+
 .PHONY: simulate
 simulate: ## a cluster under faults, two that switch, and one with full disks, in simulated time; RAFTSMAN_HOURS=20 of each, from RAFTSMAN_SEED=1 on
 	for kind in $(or $(RAFTSMAN_KIND),faults switches crowded); do RAFTSMAN_KIND=$$kind $(SIMULATION) -run '^TestSimulation$$' $(ARGS) || exit; done
@@ -213,35 +264,6 @@ sweep: ## give one node each fault that its seams generate, in simulated time; F
 .PHONY: replay
 replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must be identical
 	RAFTSMAN_DRIVER=simulated $(SIMULATION) -run '^TestReplay$$'
-
-# The second tier. The first is .ci/run.
-SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
-	test-differential test-azure test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
-	mutations fuzz-planted compat-planted torture-planted
-
-.PHONY: soak
-soak: ## every other test, with a new seed; takes hours, needs root and can be resumed; SOAK=simulate or SKIP=test-kubernetes chooses stages
-	@./test/soak.sh $(filter-out $(SKIP),$(SOAK))
-
-.PHONY: stress
-stress: ## repeat tests 30 times under CPU load: PKG=./internal/cluster RUN=TestName [COUNT=30] [TAGS=system]
-	@RUN='$(value RUN)' FLAGS='$(if $(filter-out simulation,$(TAGS)),-tags=$(TAGS),$(SIMULATED))' ./test/stress.sh $(ARGS)
-
-.PHONY: fuzz
-fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
-	@FUZZTIME=$(FUZZTIME) ./test/fuzz/run.sh
-
-.PHONY: fuzz-planted
-fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must find each
-	@./test/fuzz/planted.sh
-
-.PHONY: mutants
-mutants: ## plant one-line bugs in the lines changed since main, and list those that no test finds: [ARGS='-n 100 -seed 7']
-	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) $(SIMULATED)" TMPDIR=$(shell ./test/tmpdir.sh) go run ./test/mutants $(ARGS)
-
-.PHONY: mutations
-mutations: ## plant design faults in copies of the code; the tests of its packages must find each
-	@./test/mutations/run.sh
 
 TORTURE ?= --processes --operator --duration 10m $(if $(RAFTSMAN_SEED),--seed $(RAFTSMAN_SEED))
 
@@ -260,9 +282,41 @@ hours: ## six hours of torture and 1,000 simulated ones on one build, kept in HO
 	./test/torture/hours.sh $(HOURS_DIR) torture 6
 	./test/torture/hours.sh $(HOURS_DIR) simulation 1000
 
+.PHONY: ageing
+ageing: ## the same with 100,000 operations, and a table of each quantity
+	$(MAKE) --no-print-directory test-ageing AGEING='-v -timeout 0 -ids 100 -rounds 10'
+
+.PHONY: stress
+stress: ## repeat tests 30 times under CPU load: PKG=./internal/cluster RUN=TestName [COUNT=30] [TAGS=system]
+	@RUN='$(value RUN)' FLAGS='$(if $(filter-out simulation,$(TAGS)),-tags=$(TAGS),$(SIMULATED))' ./test/stress.sh $(ARGS)
+
+.PHONY: fuzz
+fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
+	@FUZZTIME=$(FUZZTIME) ./test/fuzz/run.sh
+
+##@ Test the tests, with planted bugs
+
+.PHONY: mutants
+mutants: ## plant one-line bugs in the lines changed since main, and list those that no test finds: [ARGS='-n 100 -seed 7']
+	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) $(SIMULATED)" TMPDIR=$(shell ./test/tmpdir.sh) go run ./test/mutants $(ARGS)
+
+.PHONY: mutations
+mutations: ## plant design faults in copies of the code; the tests of its packages must find each
+	@./test/mutations/run.sh
+
+.PHONY: fuzz-planted
+fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must find each
+	@./test/fuzz/planted.sh
+
+.PHONY: compat-planted
+compat-planted: build build-etcd ## break compatibility in copies of the code; the checks must find each break
+	@./test/compat/planted.sh $(PLANTED)
+
 .PHONY: torture-planted
 torture-planted: build ## plant known bugs in copies of the code; torture, the simulation or the sweep must find each
 	@./test/torture/planted.sh
+
+##@ Measure
 
 .PHONY: bench
 bench: ## Go benchmarks of each hop against another commit; ARGS='-base COMMIT -packages ./internal/storage/wal'
@@ -280,41 +334,3 @@ bench-peers: build-bench ## raftsman beside a Kafka server in memory, for hours;
 test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; of Kafka with KAFKA_JARS=DIR
 	./test/install-minio.sh >/dev/null
 	cd test/bench && ../failures.sh go test -count=1 -timeout 10m -v ./...
-
-.PHONY: image
-image: build ## build the container image raftsman:dev from bin/raftsman
-	docker build -q -t raftsman:dev --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -f deploy/Dockerfile.binary bin
-
-.PHONY: image-etcd
-image-etcd: build-etcd ## build the container image raftsman-etcd:dev, where the official one can't be pulled
-	docker build -q -t raftsman-etcd:dev -f deploy/etcd/Dockerfile bin
-
-# What is published is built with the scripts' own flags.
-packages release: GOFLAGS := $(OWN_GOFLAGS)
-
-.PHONY: packages
-packages: ## build .deb and .rpm of raftsman into dist/, for this machine or for ARCHS="amd64 arm64"
-	./deploy/packages/build.sh
-
-.PHONY: release
-release: ## build packages, archives, images, the chart, bills of materials and checksums into dist/
-	./deploy/release.sh
-
-COMPOSE ?= $(shell command -v docker-compose >/dev/null && echo docker-compose || echo docker compose)
-
-.PHONY: up
-up: image ## build what is missing and start three etcd and three workers
-	@export ETCD_IMAGE="$${ETCD_IMAGE:-$(ETCD_IMAGE_OFFICIAL)}"; \
-	if ! docker image inspect "$$ETCD_IMAGE" >/dev/null 2>&1 && ! docker pull -q "$$ETCD_IMAGE" 2>/dev/null; then \
-		echo "$$ETCD_IMAGE can't be pulled: building etcd from source"; \
-		$(MAKE) --no-print-directory image-etcd && export ETCD_IMAGE=raftsman-etcd:dev; \
-	fi; \
-	$(COMPOSE) up -d && echo "brokers: $$(./deploy/brokers.sh)" && echo "schema registry: http://127.0.0.1:$${HTTP_PORT:-8080}/registry"
-
-.PHONY: down
-down: ## stop the containers; their data stays (docker-compose down -v removes it)
-	$(COMPOSE) stop
-
-.PHONY: clean
-clean: ## remove what was built
-	rm -rf bin dist
