@@ -31,3 +31,25 @@ func TestArchitectureNamesExistingFunctions(t *testing.T) {
 		}
 	}
 }
+
+// Each example in CONTRIBUTING.md is from the file that the last link before it names.
+func TestContributingQuotesRealCode(t *testing.T) {
+	const top = "../../.."
+	page, err := os.ReadFile(filepath.Join(top, "CONTRIBUTING.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	examples := regexp.MustCompile("\\]\\(([^()]+\\.go)\\)[^\\[`]*```go\n([^`]*)```").FindAllStringSubmatch(string(page), -1)
+	if want := strings.Count(string(page), "```go"); len(examples) != want || want == 0 {
+		t.Fatalf("%d of %d examples follow a link", len(examples), want)
+	}
+	for _, example := range examples {
+		source, err := os.ReadFile(filepath.Join(top, example[1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(source), example[2]) {
+			t.Errorf("%s no longer has:\n%s", example[1], example[2])
+		}
+	}
+}
