@@ -281,7 +281,8 @@ func (op *produceOp) settle(i int, res backend.AppendResult) {
 		return
 	}
 	if i >= 0 {
-		op.parts[i].done, op.parts[i].res = true, res
+		op.parts[i].done = true
+		op.parts[i].res = res
 		op.trace.settle(i)
 	}
 	op.left--
@@ -351,7 +352,8 @@ func (op *produceOp) finish() {
 
 // encode writes the response's body.
 func (op *produceOp) encode(e *encoder) {
-	v, i := op.x.version, 0
+	v := op.x.version
+	i := 0
 	hints := hints{s: op.s, listener: op.x.conn.listener}
 	e.count(len(op.req.Topics))
 	for ti := range op.req.Topics {
@@ -375,10 +377,13 @@ func (op *produceOp) encode(e *encoder) {
 }
 
 func (op *produceOp) encodePartition(e *encoder, hints *hints, index int32, p *producePart) {
-	v, res := op.x.version, p.res
+	v := op.x.version
+	res := p.res
 	code := op.x.txnCode(codeOf(res.Err))
 	if res.Err != nil {
-		res.BaseOffset, res.AppendTime, res.LogStart = -1, -1, -1
+		res.BaseOffset = -1
+		res.AppendTime = -1
+		res.LogStart = -1
 	}
 	e.i32(index)
 	e.i16(code)

@@ -121,13 +121,16 @@ func (op *fetchOp) run(ctx context.Context) {
 
 // ready answers, unless the request has to wait.
 func (op *fetchOp) ready() bool {
-	if op.pass() || !op.mustWait() && (!op.waitable() || op.req.MaxWaitMillis <= 0) {
+	if op.pass() || !op.mustWait() && !op.mayWait() {
 		op.answer()
 		return true
 	}
 	op.release()
 	return false
 }
+
+// mayWait reports whether the client lets the request wait, and there is a partition to wait for.
+func (op *fetchOp) mayWait() bool { return op.req.MaxWaitMillis > 0 && op.waitable() }
 
 // refusal is the error that concerns all partitions, if any.
 func (op *fetchOp) refusal() error {
@@ -152,8 +155,10 @@ func (op *fetchOp) lookup() {
 	}
 	refused := op.refusal()
 	var all []fetchPart
-	if op.parts = op.room[:0]; n > 1 {
-		all, op.parts = make([]fetchPart, n), make([]*fetchPart, 0, n)
+	op.parts = op.room[:0]
+	if n > 1 {
+		all = make([]fetchPart, n)
+		op.parts = make([]*fetchPart, 0, n)
 	}
 	topics := op.topics()
 	for ti := range op.req.Topics {
@@ -164,7 +169,8 @@ func (op *fetchOp) lookup() {
 				p = &all[len(op.parts)]
 			}
 			p.init(&topics[ti], &t.Partitions[pi])
-			if p.refused = refused; refused == nil {
+			p.refused = refused
+			if refused == nil {
 				p.resolve(op.s, firstRound)
 			}
 			op.parts = append(op.parts, p)
@@ -244,13 +250,15 @@ func (op *fetchOp) mustWait() bool { return op.held || op.lacksRoom() }
 // readAll reads at most maxBytes, and beyond that for the sake of the first
 // batch if minOne.
 func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
-	op.held, op.more = false, false
+	op.held = false
+	op.more = false
 	pass := op.s.passes.Add(1)
 	op.missed = nil
 	op.empty = 0
 	for _, p := range op.parts {
 		if p.topic.authorize(op.x, pass) != nil {
-			urgent, p.quiet = true, false
+			urgent = true
+			p.quiet = false
 			continue
 		}
 		if p.refused != nil {
@@ -266,11 +274,13 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 		if p.held {
 			p.resolve(op.s, p.topic.round)
 			if p.part == nil {
-				p.held, urgent = false, true
+				p.held = false
+				urgent = true
 				continue
 			}
 		}
-		if p.held = !op.hasty && p.part.Unsettled(p.epoch); p.held {
+		p.held = !op.hasty && p.part.Unsettled(p.epoch)
+		if p.held {
 			p.leaveAlone()
 			op.held = true
 			continue
@@ -286,7 +296,8 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 			maxBytes = total // full: the others are not looked for on the disk
 		}
 		if op.lacksRoom() { // the others are read after the wait
-			maxBytes, minOne = total, false
+			maxBytes = total
+			minOne = false
 		}
 		op.more = op.more || p.more()
 		urgent = urgent || p.urgent() && !p.storageFailed()
@@ -312,10 +323,12 @@ func (op *fetchOp) dropData() {
 
 // answer sends the response with what the last pass read, and is done.
 func (op *fetchOp) answer() {
-	id, parts := int32(0), op.parts
+	id := int32(0)
+	parts := op.parts
 	switch {
 	case op.session != nil:
-		id, parts = op.session.id, op.session.changed()
+		id = op.session.id
+		parts = op.session.changed()
 	case op.makes:
 		op.session = op.s.sessions.add(op)
 		if op.session != nil {

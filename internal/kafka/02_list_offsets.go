@@ -86,7 +86,9 @@ func (s *controlServer) offsetsAsked(ctx context.Context, x *exchange, req *kmsg
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
+			rp.Partition = p.Partition
+			rp.Offset = -1
+			rp.Timestamp = -1
 			tp := topicPartition{t.Topic, p.Partition}
 			err := denied
 			if named[tp] == 0 {
@@ -114,7 +116,8 @@ func (s *controlServer) answerOffset(ctx context.Context, x *exchange, isolation
 	err := s.listOffset(ctx, x.version, isolation, topic, p, rp)
 	rp.ErrorCode = codeOf(err)
 	s.unexpected(x, topic, err)
-	if x.version == 0 && err == nil && rp.Offset >= 0 && p.MaxNumOffsets > 0 {
+	found := err == nil && rp.Offset >= 0
+	if found && x.version == 0 && p.MaxNumOffsets > 0 {
 		rp.OldStyleOffsets = []int64{rp.Offset}
 	}
 }
@@ -150,23 +153,33 @@ func (s *controlServer) listOffset(ctx context.Context, version int16, isolation
 	case ts >= 0:
 		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.OffsetForTimestamp(ctx, ts)
 	case ts == timeLatest:
-		rp.Offset, rp.LeaderEpoch, ok = o.HighWatermark, o.Epoch, true
+		rp.Offset = o.HighWatermark
+		rp.LeaderEpoch = o.Epoch
+		ok = true
 		if isolation == readCommitted {
 			rp.Offset = o.LastStable
 		}
 	case ts == timeEarliest:
-		rp.Offset, rp.LeaderEpoch, ok = o.Start, part.EpochAt(o.Start), true
+		rp.Offset = o.Start
+		rp.LeaderEpoch = part.EpochAt(o.Start)
+		ok = true
 	case ts == timeMax && version >= 7:
 		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.MaxTimestamp(ctx)
 	case ts == timeLocalStart && version >= 8:
 		start := part.Tiers().LocalStart
-		rp.Offset, rp.LeaderEpoch, ok = start, part.EpochAt(start), true
+		rp.Offset = start
+		rp.LeaderEpoch = part.EpochAt(start)
+		ok = true
 	case ts == timeTieredEnd && version >= 9:
 		t := part.Tiers()
-		rp.Offset, rp.LeaderEpoch, ok = t.RemoteEnd-1, part.EpochAt(t.RemoteEnd-1), t.HasRemote
+		rp.Offset = t.RemoteEnd - 1
+		rp.LeaderEpoch = part.EpochAt(t.RemoteEnd - 1)
+		ok = t.HasRemote
 	case ts == timeTieredUpload && version >= 11:
 		t := part.Tiers()
-		rp.Offset, rp.LeaderEpoch, ok = t.RemoteEnd, part.EpochAt(t.RemoteEnd), t.Tiered
+		rp.Offset = t.RemoteEnd
+		rp.LeaderEpoch = part.EpochAt(t.RemoteEnd)
+		ok = t.Tiered
 	default:
 		err = kerr.UnsupportedVersion
 	}
@@ -174,7 +187,9 @@ func (s *controlServer) listOffset(ctx context.Context, version int16, isolation
 		ok = false
 	}
 	if !ok || err != nil {
-		rp.Offset, rp.Timestamp, rp.LeaderEpoch = -1, -1, -1
+		rp.Offset = -1
+		rp.Timestamp = -1
+		rp.LeaderEpoch = -1
 	}
 	return err
 }

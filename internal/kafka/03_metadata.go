@@ -89,10 +89,15 @@ func (s *controlServer) metadata(ctx context.Context, x *exchange, req *kmsg.Met
 		}
 		return resp
 	}
-	byName, byID, named := make(once[string]), make(once[[16]byte]), make(once[string])
+	byName := make(once[string])
+	byID := make(once[[16]byte])
+	named := make(once[string])
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if t.Topic != nil && !byName.first(*t.Topic) || t.Topic == nil && !byID.first(t.TopicID) {
+		if t.Topic != nil && !byName.first(*t.Topic) {
+			continue
+		}
+		if t.Topic == nil && !byID.first(t.TopicID) {
 			continue
 		}
 		// By its name and by its id it is still one topic.
@@ -178,9 +183,11 @@ func (s *controlServer) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic,
 	rt := kmsg.NewMetadataResponseTopic()
 	if t.Topic == nil {
 		info, ok := s.backend.TopicByID(t.TopicID)
-		rt.TopicID, rt.ErrorCode = t.TopicID, kerr.UnknownTopicID.Code
+		rt.TopicID = t.TopicID
+		rt.ErrorCode = kerr.UnknownTopicID.Code
 		if ok {
-			if rt.ErrorCode = codeOf(x.topic(info.Name)); rt.ErrorCode == 0 {
+			rt.ErrorCode = codeOf(x.topic(info.Name))
+			if rt.ErrorCode == 0 {
 				return describeTopic(info, live)
 			}
 		}
@@ -203,14 +210,21 @@ func (s *controlServer) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic,
 
 func describeTopic(t backend.TopicInfo, live live) kmsg.MetadataResponseTopic {
 	rt := kmsg.NewMetadataResponseTopic()
-	rt.Topic, rt.TopicID, rt.IsInternal = kmsg.StringPtr(t.Name), t.ID, t.Internal
+	rt.Topic = kmsg.StringPtr(t.Name)
+	rt.TopicID = t.ID
+	rt.IsInternal = t.Internal
 	rt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		rp := kmsg.NewMetadataResponseTopicPartition()
-		rp.Partition, rp.Leader, rp.LeaderEpoch = p.Index, p.Leader, p.Epoch
-		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, p.Offline
+		rp.Partition = p.Index
+		rp.Leader = p.Leader
+		rp.LeaderEpoch = p.Epoch
+		rp.Replicas = p.Replicas
+		rp.ISR = p.ISR
+		rp.OfflineReplicas = p.Offline
 		if !live.has(p.Leader) {
-			rp.ErrorCode, rp.Leader = kerr.LeaderNotAvailable.Code, -1
+			rp.ErrorCode = kerr.LeaderNotAvailable.Code
+			rp.Leader = -1
 		}
 		rt.Partitions = append(rt.Partitions, rp)
 	}
@@ -219,7 +233,8 @@ func describeTopic(t backend.TopicInfo, live live) kmsg.MetadataResponseTopic {
 
 // validTopic says whether Kafka allows a topic of this name.
 func validTopic(name string) bool {
-	if name == "" || name == "." || name == ".." || len(name) > 249 {
+	isDirectory := name == "." || name == ".."
+	if name == "" || len(name) > 249 || isDirectory {
 		return false
 	}
 	for i := range len(name) {

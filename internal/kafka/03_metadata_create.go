@@ -47,12 +47,15 @@ func (c *creations) begin(names []string, create func(ctx context.Context, names
 	var fresh []string
 	var begun []*creation
 	for i, name := range names {
-		if under[i] = c.busy[name]; under[i] != nil || c.closed || len(c.busy) >= maxAutoCreate {
+		under[i] = c.busy[name]
+		if under[i] != nil || c.closed || len(c.busy) >= maxAutoCreate {
 			continue
 		}
 		one := &creation{done: make(chan struct{})}
-		c.busy[name], under[i] = one, one
-		fresh, begun = append(fresh, name), append(begun, one)
+		c.busy[name] = one
+		under[i] = one
+		fresh = append(fresh, name)
+		begun = append(begun, one)
 	}
 	if len(fresh) > 0 {
 		c.wg.Go(func() {
@@ -87,7 +90,9 @@ func (s *controlServer) autoCreate(ctx context.Context, x *exchange, names []str
 	var unknown []string
 	tried := make(map[string]error)
 	for _, name := range names {
-		if _, twice := tried[name]; twice || !validTopic(name) || backend.InternalTopic(name) || s.reservedForRegistry(name) {
+		_, twice := tried[name]
+		reserved := backend.InternalTopic(name) || s.reservedForRegistry(name)
+		if twice || reserved || !validTopic(name) {
 			continue
 		}
 		if _, ok := s.backend.Topic(name); ok {
@@ -113,7 +118,8 @@ func (s *controlServer) autoCreate(ctx context.Context, x *exchange, names []str
 		}
 		select {
 		case <-under.done:
-			if tried[unknown[i]] = x.creationError(under.err); under.err == nil {
+			tried[unknown[i]] = x.creationError(under.err)
+			if under.err == nil {
 				delete(tried, unknown[i])
 				waited[unknown[i]] = nil
 			}
@@ -169,7 +175,8 @@ func (s *controlServer) awaitLeaders(ctx context.Context, x *exchange, created m
 	defer cancel()
 	for {
 		changed := s.backend.TopicsChanged()
-		live, led := s.live(x.conn.listener), true
+		live := s.live(x.conn.listener)
+		led := true
 		for name, err := range created {
 			if err == nil {
 				t, ok := s.backend.Topic(name)

@@ -121,10 +121,12 @@ func commitResponse(req *kmsg.OffsetCommitRequest, code func(topicIDPartition) i
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		rt := kmsg.NewOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		rt.Topic = t.Topic
+		rt.TopicID = t.TopicID
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, code(idPartition(t.Topic, t.TopicID, p.Partition))
+			rp.Partition = p.Partition
+			rp.ErrorCode = code(idPartition(t.Topic, t.TopicID, p.Partition))
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)

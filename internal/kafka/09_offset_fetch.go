@@ -91,7 +91,8 @@ func askedOnce(groups []kmsg.OffsetFetchRequestGroup) (out []kmsg.OffsetFetchReq
 		id           [16]byte
 		index        int32
 	}
-	whole, parts := make(once[string]), make(once[partition])
+	whole := make(once[string])
+	parts := make(once[partition])
 	for _, g := range groups {
 		if g.Topics == nil && !whole.first(g.Group) {
 			continue
@@ -194,10 +195,14 @@ func (s *controlServer) withIDs(topics []kmsg.OffsetFetchResponseGroupTopic) []k
 
 func noOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
 	rt := kmsg.NewOffsetFetchResponseGroupTopic()
-	rt.Topic, rt.TopicID = t.Topic, t.TopicID
+	rt.Topic = t.Topic
+	rt.TopicID = t.TopicID
 	for _, index := range t.Partitions {
 		rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-		rp.Partition, rp.Offset, rp.ErrorCode, rp.Metadata = index, -1, code, new(string)
+		rp.Partition = index
+		rp.Offset = -1
+		rp.ErrorCode = code
+		rp.Metadata = new(string)
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt

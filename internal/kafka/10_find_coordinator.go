@@ -46,14 +46,23 @@ func (s *controlServer) findCoordinator(ctx context.Context, x *exchange, req *k
 	if x.version < 4 {
 		b, err := s.coordinatorOf(ctx, x, req.CoordinatorType, req.CoordinatorKey)
 		s.unexpected(x, req.CoordinatorKey, err)
-		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = codeOf(err), messageOf(err), b.ID, b.Host, b.Port
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = messageOf(err)
+		resp.NodeID = b.ID
+		resp.Host = b.Host
+		resp.Port = b.Port
 		return resp
 	}
 	for _, key := range req.CoordinatorKeys {
 		b, err := s.coordinatorOf(ctx, x, req.CoordinatorType, key)
 		s.unexpected(x, key, err)
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
-		c.Key, c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port = key, codeOf(err), messageOf(err), b.ID, b.Host, b.Port
+		c.Key = key
+		c.ErrorCode = codeOf(err)
+		c.ErrorMessage = messageOf(err)
+		c.NodeID = b.ID
+		c.Host = b.Host
+		c.Port = b.Port
 		resp.Coordinators = append(resp.Coordinators, c)
 	}
 	return resp
@@ -62,14 +71,17 @@ func (s *controlServer) findCoordinator(ctx context.Context, x *exchange, req *k
 // coordinatorOf finds the coordinator of a key and its address.
 func (s *controlServer) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (backend.Broker, error) {
 	none := backend.Broker{ID: -1, Port: -1}
-	node, err := int32(-1), errNoSuchKind
+	node := int32(-1)
+	err := errNoSuchKind
 	switch kind {
 	case GroupKey:
-		if err = x.group(key); err == nil {
+		err = x.group(key)
+		if err == nil {
 			node, err = s.backend.GroupCoordinator(ctx, key)
 		}
 	case TransactionKey:
-		if err = x.transactional(key); err == nil {
+		err = x.transactional(key)
+		if err == nil {
 			node, err = s.opts.Transactions.TransactionCoordinator(ctx, key)
 		}
 	}

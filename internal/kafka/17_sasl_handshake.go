@@ -33,7 +33,8 @@ var saslHandshakeAPI = declaration{
 }
 
 func (s *controlServer) saslHandshake(ctx context.Context, x *exchange, req *kmsg.SASLHandshakeRequest) {
-	l, resp := &x.conn.login, kmsg.NewPtrSASLHandshakeResponse()
+	l := &x.conn.login
+	resp := kmsg.NewPtrSASLHandshakeResponse()
 	defer x.reply(resp)
 	if s.opts.Authenticator == nil || x.conn.inside {
 		resp.ErrorCode = kerr.IllegalSaslState.Code
@@ -41,19 +42,25 @@ func (s *controlServer) saslHandshake(ctx context.Context, x *exchange, req *kms
 	}
 	implicit := x.caller != nil && (x.caller.Mechanism == "" || x.caller.Mechanism == auth.Certificate)
 	if l.exchange != nil || implicit {
-		resp.ErrorCode, l.failed = kerr.IllegalSaslState.Code, &refusedLogin{errors.New("SaslHandshake out of order")}
+		resp.ErrorCode = kerr.IllegalSaslState.Code
+		l.failed = &refusedLogin{errors.New("SaslHandshake out of order")}
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.LoginTimeout)
 	defer cancel()
 	from := l.from
-	from.Renewal, from.PlaintextMechanisms = x.caller != nil, l.plaintext
+	from.Renewal = x.caller != nil
+	from.PlaintextMechanisms = l.plaintext
 	exchange, err := s.opts.Authenticator.Begin(ctx, from, req.Mechanism)
 	if refused, ok := errors.AsType[*access.MechanismError](err); ok {
-		resp.ErrorCode, resp.SupportedMechanisms, l.failed = kerr.UnsupportedSaslMechanism.Code, refused.Offered, &refusedLogin{err}
+		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		resp.SupportedMechanisms = refused.Offered
+		l.failed = &refusedLogin{err}
 	} else if err != nil {
 		x.conn.abort(err)
 	} else {
-		resp.SupportedMechanisms, l.exchange, l.raw = []string{req.Mechanism}, exchange, x.version == 0
+		resp.SupportedMechanisms = []string{req.Mechanism}
+		l.exchange = exchange
+		l.raw = x.version == 0
 	}
 }

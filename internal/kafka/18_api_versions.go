@@ -48,17 +48,21 @@ func (s *controlServer) apiVersions(ctx context.Context, x *exchange, req *kmsg.
 	x.conn.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
 	for _, a := range s.apis.rows {
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = a.key, a.versions.min, a.versions.max
+		k.ApiKey = a.key
+		k.MinVersion = a.versions.min
+		k.MaxVersion = a.versions.max
 		if f := s.opts.Forward; f != nil && !a.rule.beforeLogin {
 			var known bool
-			if k.MinVersion, k.MaxVersion, known = f.Range(a.key, a.versions.min, a.versions.max); !known {
+			k.MinVersion, k.MaxVersion, known = f.Range(a.key, a.versions.min, a.versions.max)
+			if !known {
 				continue
 			}
 		}
 		resp.ApiKeys = append(resp.ApiKeys, k)
 	}
 	s.features().tell(resp, x.version)
-	if req.ClientSoftwareName == OwnSoftware && s.opts.HTTPAddr != "" && (s.opts.Authenticator == nil || x.conn.login.caller.Load() != nil) {
+	admitted := s.opts.Authenticator == nil || x.conn.login.caller.Load() != nil
+	if admitted && req.ClientSoftwareName == OwnSoftware && s.opts.HTTPAddr != "" {
 		tagged.HTTPAddress.Set(resp, s.opts.HTTPAddr)
 	}
 	return resp
@@ -109,7 +113,9 @@ func replyUnsupportedApiVersions(x *exchange) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
 	k := kmsg.NewApiVersionsResponseApiKey()
-	k.ApiKey, k.MinVersion, k.MaxVersion = x.api.key, x.api.versions.min, x.api.versions.max
+	k.ApiKey = x.api.key
+	k.MinVersion = x.api.versions.min
+	k.MaxVersion = x.api.versions.max
 	resp.ApiKeys = append(resp.ApiKeys, k)
 	x.version = 0
 	x.reply(resp)

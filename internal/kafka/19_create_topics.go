@@ -62,7 +62,9 @@ func (s *controlServer) createTopics(ctx context.Context, x *exchange, req *kmsg
 			continue // answered already
 		}
 		rt := kmsg.NewCreateTopicsResponseTopic()
-		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Topic, -1, -1
+		rt.Topic = t.Topic
+		rt.NumPartitions = -1
+		rt.ReplicationFactor = -1
 		spec, err := s.createSpec(t)
 		if _, exists := s.backend.Topic(t.Topic); exists && err != nil {
 			err = backend.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.Topic)
@@ -77,14 +79,16 @@ func (s *controlServer) createTopics(ctx context.Context, x *exchange, req *kmsg
 		if err == nil && (s.reservedForRegistry(t.Topic) || config.IsRegistry(t.Topic, spec.Config)) {
 			err = x.authorizeRegistry()
 		}
-		if err = cmp.Or(x.topicOrCluster(x.api.rule.topic, t.Topic), err); err == nil && !req.ValidateOnly {
+		err = cmp.Or(x.topicOrCluster(x.api.rule.topic, t.Topic), err)
+		if err == nil && !req.ValidateOnly {
 			err = x.mutate(int(spec.Partitions), x.version >= 6)
 		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
 		resp.Topics = append(resp.Topics, rt)
 		if err == nil {
 			spec.ValidateOnly = req.ValidateOnly
-			specs, at = append(specs, spec), append(at, len(resp.Topics)-1)
+			specs = append(specs, spec)
+			at = append(at, len(resp.Topics)-1)
 		}
 	}
 	if len(specs) == 0 {
@@ -99,11 +103,13 @@ func (s *controlServer) createTopics(ctx context.Context, x *exchange, req *kmsg
 			rt.ErrorCode, rt.ErrorMessage = codeOf(made.Err), messageOf(made.Err)
 			continue
 		}
-		if rt.TopicID = made.ID; !x.sees(auth.DescribeConfigs, auth.Topic(rt.Topic)) {
+		rt.TopicID = made.ID
+		if !x.sees(auth.DescribeConfigs, auth.Topic(rt.Topic)) {
 			rt.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 			continue
 		}
-		rt.NumPartitions, rt.ReplicationFactor = specs[i].Partitions, made.ReplicationFactor
+		rt.NumPartitions = specs[i].Partitions
+		rt.ReplicationFactor = made.ReplicationFactor
 		if x.version >= 5 {
 			rt.Configs = createdConfigs(made.Configs)
 		}
@@ -126,7 +132,9 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 	configs := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(entries))
 	for i := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value, c.Source = entries[i].Def.Name, &entries[i].Value, int8(entries[i].Source)
+		c.Name = entries[i].Def.Name
+		c.Value = &entries[i].Value
+		c.Source = int8(entries[i].Source)
 		configs = append(configs, c)
 	}
 	return configs
@@ -198,7 +206,8 @@ func explicitAssignment(spec *backend.CreateTopicSpec, t *kmsg.CreateTopicsReque
 		}
 		spec.Assignments[a.Partition] = a.Replicas
 	}
-	spec.Partitions, spec.ReplicationFactor = int32(n), int16(len(spec.Assignments[0]))
+	spec.Partitions = int32(n)
+	spec.ReplicationFactor = int16(len(spec.Assignments[0]))
 	return nil
 }
 

@@ -58,7 +58,8 @@ func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg
 	refused := make(once[[16]byte])
 	for _, t := range topics {
 		rt := kmsg.NewDeleteTopicsResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		rt.Topic = t.Topic
+		rt.TopicID = t.TopicID
 		info, err := s.namedTopic(t.Topic, t.TopicID)
 		if t.Topic != nil {
 			err = cmp.Or(s.opts.Gate.AuthorizeTopicDeletion(x.caller, x.api.name, *t.Topic), err)
@@ -69,7 +70,8 @@ func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg
 			if !refused.first(info.ID) {
 				continue
 			}
-			rt.Topic, rt.TopicID = &info.Name, info.ID
+			rt.Topic = &info.Name
+			rt.TopicID = info.ID
 			err = backend.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if err == nil && backend.InternalTopic(info.Name) {
@@ -89,8 +91,10 @@ func (s *controlServer) deleteTopics(ctx context.Context, x *exchange, req *kmsg
 			rt.ErrorMessage = messageOf(kerr.TopicAuthorizationFailed) // without the topic's name
 		}
 		if err == nil {
-			rt.Topic, rt.TopicID = kmsg.StringPtr(info.Name), info.ID
-			infos, at = append(infos, info), append(at, len(resp.Topics))
+			rt.Topic = kmsg.StringPtr(info.Name)
+			rt.TopicID = info.ID
+			infos = append(infos, info)
+			at = append(at, len(resp.Topics))
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}

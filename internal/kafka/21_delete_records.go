@@ -69,7 +69,8 @@ func (s *controlServer) deleteRecords(ctx context.Context, x *exchange, req *kms
 
 func (s *controlServer) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition, protection func() error) kmsg.DeleteRecordsResponseTopicPartition {
 	rp := kmsg.NewDeleteRecordsResponseTopicPartition()
-	rp.Partition, rp.LowWatermark = p.Partition, -1
+	rp.Partition = p.Partition
+	rp.LowWatermark = -1
 	part, err := s.authorizedPartition(x, topic, p.Partition)
 	if err == nil && p.Offset < -1 {
 		err = kerr.OffsetOutOfRange
@@ -85,7 +86,8 @@ func (s *controlServer) deletePartition(ctx context.Context, x *exchange, topic 
 		part, err = s.partition(topic, p.Partition)
 	}
 	if err == nil {
-		offset, protected := p.Offset, protection()
+		offset := p.Offset
+		protected := protection()
 		if protected != nil {
 			offset = 0 // deletes nothing, but finds the other refusals, so that nobody lifts the protection in vain
 		}

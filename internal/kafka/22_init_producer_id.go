@@ -57,7 +57,9 @@ func (s *controlServer) initProducerID(ctx context.Context, x *exchange, req *km
 	if errors.Is(err, budget.ErrExceeded) && x.conn.librdkafka.Load() {
 		err = kerr.TransactionalIDAuthorizationFailed // it would retry POLICY_VIOLATION silently
 	}
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed("", err), p.ID, p.Epoch
+	resp.ErrorCode = x.txnFailed("", err)
+	resp.ProducerID = p.ID
+	resp.ProducerEpoch = p.Epoch
 	return resp
 }
 

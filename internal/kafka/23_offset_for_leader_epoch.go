@@ -64,11 +64,14 @@ func (s *controlServer) epochEnds(x *exchange, req *kmsg.OffsetForLeaderEpochReq
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
+			rp.Partition = p.Partition
+			rp.LeaderEpoch = -1
+			rp.EndOffset = -1
 			end := ends[0]
 			ends = ends[1:]
 			if end.err == nil {
-				rp.LeaderEpoch, rp.EndOffset = end.epoch, end.offset
+				rp.LeaderEpoch = end.epoch
+				rp.EndOffset = end.offset
 			}
 			s.unexpected(x, t.Topic, end.err)
 			rp.ErrorCode = codeOf(end.err)

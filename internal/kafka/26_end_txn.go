@@ -55,7 +55,9 @@ func (s *controlServer) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTx
 		next = txn.Nobody
 	}
 	resp := kmsg.NewPtrEndTxnResponse()
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed(req.TransactionalID, err), next.ID, next.Epoch
+	resp.ErrorCode = x.txnFailed(req.TransactionalID, err)
+	resp.ProducerID = next.ID
+	resp.ProducerEpoch = next.Epoch
 	return resp
 }
 

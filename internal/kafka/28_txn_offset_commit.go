@@ -55,10 +55,14 @@ func (s *controlServer) txnOffsetCommit(ctx context.Context, x *exchange, req *k
 
 func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	commit := kmsg.NewPtrOffsetCommitRequest()
-	if commit.Version = 8; req.Version >= 6 {
+	commit.Version = 8
+	if req.Version >= 6 {
 		commit.Version = 10
 	}
-	commit.Group, commit.Generation, commit.MemberID, commit.InstanceID = req.Group, req.Generation, req.MemberID, req.InstanceID
+	commit.Group = req.Group
+	commit.Generation = req.Generation
+	commit.MemberID = req.MemberID
+	commit.InstanceID = req.InstanceID
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {

@@ -32,14 +32,17 @@ func (s *controlServer) describeACLs(_ context.Context, x *exchange, req *kmsg.D
 	if s.opts.Gate == nil {
 		err = errSecurityDisabled
 	}
-	if err = cmp.Or(err, invalid(filter.Validate())); err != nil {
+	err = cmp.Or(err, invalid(filter.Validate()))
+	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
 		return resp
 	}
 	var last *kmsg.DescribeACLsResponseResource
 	for _, a := range policy.ACLs(filter) {
-		kind, pattern := kmsg.ACLResourceType(a.Type), kmsg.ACLResourcePatternType(a.Pattern)
-		if last == nil || last.ResourceType != kind || last.ResourceName != a.Name || last.ResourcePatternType != pattern {
+		kind := kmsg.ACLResourceType(a.Type)
+		pattern := kmsg.ACLResourcePatternType(a.Pattern)
+		sameName := last != nil && last.ResourceType == kind && last.ResourceName == a.Name
+		if !sameName || last.ResourcePatternType != pattern {
 			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{ResourceType: kind, ResourceName: a.Name, ResourcePatternType: pattern})
 			last = &resp.Resources[len(resp.Resources)-1]
 		}

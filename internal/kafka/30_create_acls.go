@@ -34,7 +34,8 @@ func (s *controlServer) createACLs(ctx context.Context, x *exchange, req *kmsg.C
 		if _, again := outcomes[a]; again || refused != nil {
 			continue
 		}
-		if outcomes[a] = invalid(a.Validate()); outcomes[a] == nil {
+		outcomes[a] = invalid(a.Validate())
+		if outcomes[a] == nil {
 			valid = append(valid, a)
 		}
 	}

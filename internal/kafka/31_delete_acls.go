@@ -43,7 +43,8 @@ func (s *controlServer) deleteACLs(ctx context.Context, x *exchange, req *kmsg.D
 		s.unexpected(x, "", failed)
 		deleted = slices.Compact(slices.SortedFunc(slices.Values(deleted), auth.ACL.Compare))
 	}
-	resp, room := kmsg.NewPtrDeleteACLsResponse(), maxElements+len(deleted) // many filters may match the same ones
+	resp := kmsg.NewPtrDeleteACLsResponse()
+	room := maxElements + len(deleted) // many filters may match the same ones
 	for i := range req.Filters {
 		f := aclFilter(&req.Filters[i])
 		err := cmp.Or(failed, invalid(f.Validate()))

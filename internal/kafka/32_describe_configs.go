@@ -46,7 +46,8 @@ func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kms
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		rr := kmsg.NewDescribeConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+		rr.ResourceType = r.ResourceType
+		rr.ResourceName = r.ResourceName
 		resource, err := s.configResource(r.ResourceType, r.ResourceName)
 		if !seen.first(resource) {
 			continue
@@ -68,7 +69,9 @@ func (s *controlServer) describeConfigs(_ context.Context, x *exchange, req *kms
 			}
 		}
 		if err := checkValueLengths(rr.Configs); err != nil {
-			rr.ErrorCode, rr.ErrorMessage, rr.Configs = codeOf(err), messageOf(err), nil
+			rr.ErrorCode = codeOf(err)
+			rr.ErrorMessage = messageOf(err)
+			rr.Configs = nil
 		}
 		resp.Resources = append(resp.Resources, rr)
 	}
@@ -112,11 +115,13 @@ func checkValueLengths(configs []kmsg.DescribeConfigsResponseResourceConfig) err
 
 func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.ReadOnly = e.Def.Name, e.Def.ReadOnly
+	c.Name = e.Def.Name
+	c.ReadOnly = e.Def.ReadOnly
 	if !e.Null {
 		c.Value = &e.Value
 	}
-	c.Source, c.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Def.Type)
+	c.Source = kmsg.ConfigSource(e.Source)
+	c.ConfigType = kmsg.ConfigType(e.Def.Type)
 	c.IsDefault = e.Source == config.Default
 	if e.Author != "" {
 		tagged.DescribedAuthor.Set(&c, e.Author)
@@ -124,7 +129,9 @@ func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Desc
 	if req.IncludeSynonyms {
 		for i := range e.Synonyms {
 			v := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			v.Name, v.Value, v.Source = e.Synonyms[i].Name, &e.Synonyms[i].Value, kmsg.ConfigSource(e.Synonyms[i].Source)
+			v.Name = e.Synonyms[i].Name
+			v.Value = &e.Synonyms[i].Value
+			v.Source = kmsg.ConfigSource(e.Synonyms[i].Source)
 			c.ConfigSynonyms = append(c.ConfigSynonyms, v)
 		}
 	}

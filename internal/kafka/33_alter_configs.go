@@ -43,12 +43,14 @@ func (s *controlServer) alterConfigs(ctx context.Context, x *exchange, req *kmsg
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		rr := kmsg.NewAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+		rr.ResourceType = r.ResourceType
+		rr.ResourceName = r.ResourceName
 		err := cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName))
 		change := backend.ConfigChange{Change: config.Change{Replace: true}, MayDescribe: s.describer(x)}
 		for _, c := range r.Configs {
 			op, refused := configOp(r.ResourceType, config.Set, c.Name, c.Value)
-			change.Ops, err = append(change.Ops, op), cmp.Or(err, refused)
+			change.Ops = append(change.Ops, op)
+			err = cmp.Or(err, refused)
 		}
 		if err == nil {
 			err = checkConfigNames(change.Ops)

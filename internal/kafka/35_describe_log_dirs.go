@@ -36,7 +36,8 @@ var describeLogDirsAPI = declaration{
 
 func (s *controlServer) describeLogDirs(_ context.Context, x *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
+	resp.ErrorCode = codeOf(x.cluster())
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	var wanted map[backend.TopicPartition]bool
@@ -50,7 +51,9 @@ func (s *controlServer) describeLogDirs(_ context.Context, x *exchange, req *kms
 	}
 	for _, d := range s.backend.LogDirs() {
 		rd := kmsg.NewDescribeLogDirsResponseDir()
-		rd.Dir, rd.TotalBytes, rd.UsableBytes = d.Path, d.Total, d.Usable
+		rd.Dir = d.Path
+		rd.TotalBytes = d.Total
+		rd.UsableBytes = d.Usable
 		rd.IsCordoned = d.Cordoned
 		topics := make(map[string]int)
 		for _, r := range d.Replicas {
@@ -66,7 +69,9 @@ func (s *controlServer) describeLogDirs(_ context.Context, x *exchange, req *kms
 				rd.Topics = append(rd.Topics, rt)
 			}
 			rp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-			rp.Partition, rp.Size, rp.OffsetLag = r.Index, r.Size, r.Lag
+			rp.Partition = r.Index
+			rp.Size = r.Size
+			rp.OffsetLag = r.Lag
 			rd.Topics[at].Partitions = append(rd.Topics[at].Partitions, rp)
 		}
 		resp.Dirs = append(resp.Dirs, rd)

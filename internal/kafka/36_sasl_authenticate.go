@@ -49,6 +49,7 @@ func (s *controlServer) saslAuthenticate(ctx context.Context, x *exchange, req *
 	case err != nil:
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, messageOf(err)
 	default:
-		resp.SASLAuthBytes, resp.SessionLifetimeMillis = reply, lifetime.Milliseconds()
+		resp.SASLAuthBytes = reply
+		resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	}
 }

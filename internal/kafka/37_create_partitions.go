@@ -54,12 +54,14 @@ func (s *controlServer) createPartitions(ctx context.Context, x *exchange, req *
 			named[t.Topic] = 0
 			err = backend.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
-		if err = cmp.Or(x.topic(t.Topic), err); err == nil && !req.ValidateOnly {
+		err = cmp.Or(x.topic(t.Topic), err)
+		if err == nil && !req.ValidateOnly {
 			info, _ := s.backend.Topic(t.Topic)
 			err = x.mutate(int(t.Count)-len(info.Partitions), x.version >= 3)
 		}
 		if err == nil {
-			specs, at = append(specs, spec), append(at, len(resp.Topics))
+			specs = append(specs, spec)
+			at = append(at, len(resp.Topics))
 		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
 		resp.Topics = append(resp.Topics, rt)

@@ -53,7 +53,8 @@ func (s *controlServer) elect(ctx context.Context, x *exchange, req *kmsg.ElectL
 	}
 	var partitions []backend.TopicPartition
 	denied := x.cluster()
-	if resp.ErrorCode = codeOf(denied); req.Topics == nil && denied == nil {
+	resp.ErrorCode = codeOf(denied)
+	if req.Topics == nil && denied == nil {
 		for _, t := range s.backend.Topics() {
 			for _, p := range t.Partitions {
 				partitions = append(partitions, backend.TopicPartition{Topic: t.Name, Index: p.Index})
@@ -85,7 +86,9 @@ func (s *controlServer) elect(ctx context.Context, x *exchange, req *kmsg.ElectL
 			resp.Topics = append(resp.Topics, rt)
 		}
 		rp := kmsg.NewElectLeadersResponseTopicPartition()
-		rp.Partition, rp.ErrorCode, rp.ErrorMessage = tp.Index, codeOf(errs[i]), messageOf(errs[i])
+		rp.Partition = tp.Index
+		rp.ErrorCode = codeOf(errs[i])
+		rp.ErrorMessage = messageOf(errs[i])
 		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, rp)
 	}
 	return resp
@@ -114,7 +117,8 @@ func (s *controlServer) electEach(ctx context.Context, x *exchange, partitions [
 			errs[i] = backend.Errorf(kerr.EligibleLeadersNotAvailable,
 				"Unclean leader election is not supported: it would lose acknowledged records. Bring replicas back until a majority is there; if they are lost permanently see raftsman partition recover.")
 		default:
-			wanted, at = append(wanted, tp), append(at, i)
+			wanted = append(wanted, tp)
+			at = append(at, i)
 		}
 	}
 	if len(wanted) > 0 {

@@ -47,7 +47,8 @@ func (s *controlServer) incrementalAlterConfigs(ctx context.Context, x *exchange
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+		rr.ResourceType = r.ResourceType
+		rr.ResourceName = r.ResourceName
 		ops, err := configOps(r)
 		err = cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName), err)
 		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(ops, movesReplicas) {

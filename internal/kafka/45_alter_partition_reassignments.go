@@ -53,12 +53,14 @@ func (s *controlServer) reassign(ctx context.Context, x *exchange, req *kmsg.Alt
 	seen := make(map[backend.TopicPartition]bool)
 	resp.Topics = make([]kmsg.AlterPartitionAssignmentsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		t, rt := &req.Topics[i], &resp.Topics[i]
+		t := &req.Topics[i]
+		rt := &resp.Topics[i]
 		rt.Default()
 		rt.Topic = t.Topic
 		rt.Partitions = make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
-			p, rp := &t.Partitions[j], &rt.Partitions[j]
+			p := &t.Partitions[j]
+			rp := &rt.Partitions[j]
 			rp.Default()
 			rp.Partition = p.Partition
 			tp := backend.TopicPartition{Topic: t.Topic, Index: p.Partition}
@@ -68,7 +70,8 @@ func (s *controlServer) reassign(ctx context.Context, x *exchange, req *kmsg.Alt
 			}
 			seen[tp] = true
 			if err == nil {
-				moves, at = append(moves, backend.Reassignment{TopicPartition: tp, Replicas: p.Replicas}), append(at, rp)
+				moves = append(moves, backend.Reassignment{TopicPartition: tp, Replicas: p.Replicas})
+				at = append(at, rp)
 			}
 			rp.ErrorCode, rp.ErrorMessage = codeOf(err), messageOf(err)
 		}

@@ -48,7 +48,10 @@ func (s *controlServer) listReassignments(_ context.Context, x *exchange, req *k
 			resp.Topics = append(resp.Topics, rt)
 		}
 		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		rp.Partition, rp.Replicas, rp.AddingReplicas, rp.RemovingReplicas = m.Index, m.Replicas, m.Adding, m.Removing
+		rp.Partition = m.Index
+		rp.Replicas = m.Replicas
+		rp.AddingReplicas = m.Adding
+		rp.RemovingReplicas = m.Removing
 		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, rp)
 	}
 	return resp

@@ -56,7 +56,8 @@ func (s *controlServer) offsetDelete(_ context.Context, x *exchange, req *kmsg.O
 			return
 		}
 		got := r.(*kmsg.OffsetDeleteResponse)
-		if resp.ErrorCode = got.ErrorCode; got.ErrorCode != 0 {
+		resp.ErrorCode = got.ErrorCode
+		if got.ErrorCode != 0 {
 			x.reply(resp)
 			return
 		}
@@ -70,7 +71,8 @@ func (s *controlServer) offsetDelete(_ context.Context, x *exchange, req *kmsg.O
 			rt.Topic = t.Topic
 			for _, p := range t.Partitions {
 				rp := kmsg.NewOffsetDeleteResponseTopicPartition()
-				rp.Partition, rp.ErrorCode = p.Partition, codes[topicPartition{t.Topic, p.Partition}]
+				rp.Partition = p.Partition
+				rp.ErrorCode = codes[topicPartition{t.Topic, p.Partition}]
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			resp.Topics = append(resp.Topics, rt)

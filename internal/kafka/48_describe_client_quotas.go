@@ -37,7 +37,8 @@ func (s *controlServer) describeClientQuotas(_ context.Context, x *exchange, req
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	policy, err := s.policy(x)
 	filter, wrong := quotaFilter(req.Components)
-	if err = cmp.Or(err, wrong); err != nil {
+	err = cmp.Or(err, wrong)
+	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
 		return resp
 	}

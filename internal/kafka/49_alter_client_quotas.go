@@ -36,10 +36,12 @@ func (s *controlServer) alterClientQuotas(ctx context.Context, x *exchange, req 
 	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
 	defer cancel()
 	_, refused := s.policy(x)
-	resp, seen := kmsg.NewPtrAlterClientQuotasResponse(), make(once[auth.Entity])
+	resp := kmsg.NewPtrAlterClientQuotasResponse()
+	seen := make(once[auth.Entity])
 	for _, entry := range req.Entries {
 		entity, err := quotaEntity(entry.Entity)
-		if err = cmp.Or(refused, err); err == nil && !seen.first(entity) {
+		err = cmp.Or(refused, err)
+		if err == nil && !seen.first(entity) {
 			err = backend.Errorf(kerr.InvalidRequest, "the entity appears more than once")
 		}
 		if err == nil {
@@ -70,7 +72,8 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (e auth.Entit
 }
 
 func (s *controlServer) alterQuota(ctx context.Context, e auth.Entity, ops []kmsg.AlterClientQuotasRequestEntryOp, validateOnly bool) error {
-	set, named := make(auth.Limits), make(once[string])
+	set := make(auth.Limits)
+	named := make(once[string])
 	for _, op := range ops {
 		if err := e.CheckQuota(op.Key); err != nil {
 			return invalid(err)

@@ -36,16 +36,19 @@ func (s *controlServer) describeUserCredentials(_ context.Context, x *exchange, 
 	var names []string
 	named := make(map[string]int)
 	for _, u := range req.Users {
-		if named[u.Name]++; named[u.Name] == 1 {
+		named[u.Name]++
+		if named[u.Name] == 1 {
 			names = append(names, u.Name)
 		}
 	}
 	policy, refused := s.policy(x)
-	if resp.ErrorCode, resp.ErrorMessage = codeOf(refused), messageOf(refused); refused == nil && len(names) == 0 {
+	resp.ErrorCode, resp.ErrorMessage = codeOf(refused), messageOf(refused)
+	if refused == nil && len(names) == 0 {
 		names = slices.Sorted(maps.Keys(policy.Users))
 	}
 	for _, name := range names {
-		result, err := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}, refused
+		result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}
+		err := refused
 		if err == nil && named[name] > 1 {
 			err = backend.Errorf(kerr.DuplicateResource, "user %q appears more than once", name)
 		}

@@ -91,7 +91,8 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes map[
 	}
 	for _, u := range req.Upsertions {
 		c := newCredentialChange(u.Name, u.Mechanism)
-		if c.set = new(auth.Verifier); c.err == nil {
+		c.set = new(auth.Verifier)
+		if c.err == nil {
 			*c.set = auth.HashOf(c.mechanism).Verifier(u.SaltedPassword, u.Salt, int(u.Iterations))
 			if err := (auth.User{SCRAM: map[string]auth.Verifier{c.mechanism: *c.set}}).Validate(); err != nil {
 				c.err = backend.Errorf(kerr.UnacceptableCredential, "%v", err)

@@ -64,14 +64,17 @@ func (s *controlServer) describeQuorum(_ context.Context, x *exchange, req *kmsg
 
 func describeMetadata(q backend.Quorum) kmsg.DescribeQuorumResponseTopicPartition {
 	rp := kmsg.NewDescribeQuorumResponseTopicPartition()
-	rp.LeaderID, rp.LeaderEpoch, rp.HighWatermark = q.Leader, q.Epoch, q.Revision
+	rp.LeaderID = q.Leader
+	rp.LeaderEpoch = q.Epoch
+	rp.HighWatermark = q.Revision
 	if q.Leader < 0 {
 		rp.ErrorCode = kerr.LeaderNotAvailable.Code
 		return rp
 	}
 	for _, node := range q.Voters {
 		v := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-		v.ReplicaID, v.LogEndOffset = node, q.Revision
+		v.ReplicaID = node
+		v.LogEndOffset = q.Revision
 		rp.CurrentVoters = append(rp.CurrentVoters, v)
 	}
 	return rp

@@ -32,13 +32,16 @@ var updateFeaturesAPI = declaration{
 
 func (s *controlServer) updateFeatures(_ context.Context, x *exchange, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
-	err, features := x.cluster(), s.features()
+	err := x.cluster()
+	features := s.features()
 	for _, u := range req.FeatureUpdates {
 		err = cmp.Or(err, features.checkUnchanged(u.Feature, u.MaxVersionLevel))
 		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Results = codeOf(err), messageOf(err), nil
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = messageOf(err)
+		resp.Results = nil
 	}
 	return resp
 }

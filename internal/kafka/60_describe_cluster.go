@@ -43,7 +43,9 @@ func (s *controlServer) describeCluster(_ context.Context, x *exchange, req *kms
 		if req.EndpointType == endpointControllers {
 			err = backend.Errorf(kerr.MismatchedEndpointType, "raftsman has no KRaft controllers: connect with bootstrap.servers")
 		}
-		resp.ErrorCode, resp.ErrorMessage, resp.EndpointType = codeOf(err), messageOf(err), req.EndpointType
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = messageOf(err)
+		resp.EndpointType = req.EndpointType
 		return resp
 	}
 	brokers := s.brokers(x.conn.listener)
@@ -52,13 +54,20 @@ func (s *controlServer) describeCluster(_ context.Context, x *exchange, req *kms
 	resp.ControllerID = s.controller(brokers)
 	for _, b := range brokers {
 		rb := kmsg.NewDescribeClusterResponseBroker()
-		rb.NodeID, rb.Host, rb.Port, rb.Rack = b.ID, b.Host, b.Port, rackOf(b)
+		rb.NodeID = b.ID
+		rb.Host = b.Host
+		rb.Port = b.Port
+		rb.Rack = rackOf(b)
 		resp.Brokers = append(resp.Brokers, rb)
 	}
 	if req.IncludeFencedBrokers {
 		for _, b := range s.backend.Absent(x.conn.listener) {
 			rb := kmsg.NewDescribeClusterResponseBroker()
-			rb.NodeID, rb.Host, rb.Port, rb.Rack, rb.IsFenced = b.ID, b.Host, b.Port, rackOf(b), true
+			rb.NodeID = b.ID
+			rb.Host = b.Host
+			rb.Port = b.Port
+			rb.Rack = rackOf(b)
+			rb.IsFenced = true
 			resp.Brokers = append(resp.Brokers, rb)
 		}
 	}

@@ -69,8 +69,12 @@ func (s *controlServer) producersAsked(x *exchange, req *kmsg.DescribeProducersR
 			}
 			for _, p := range producers {
 				ap := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-				ap.ProducerID, ap.ProducerEpoch, ap.LastSequence, ap.LastTimestamp = p.ID, int32(p.Epoch), p.LastSequence, p.LastTime
-				ap.CoordinatorEpoch, ap.CurrentTxnStartOffset = p.CoordinatorEpoch, p.OpenAt
+				ap.ProducerID = p.ID
+				ap.ProducerEpoch = int32(p.Epoch)
+				ap.LastSequence = p.LastSequence
+				ap.LastTimestamp = p.LastTime
+				ap.CoordinatorEpoch = p.CoordinatorEpoch
+				ap.CurrentTxnStartOffset = p.OpenAt
 				rp.ActiveProducers = append(rp.ActiveProducers, ap)
 			}
 			if err != nil {

@@ -53,8 +53,11 @@ func (s *controlServer) describeTransactions(ctx context.Context, x *exchange, r
 }
 
 func (x *exchange) describeTransaction(one *kmsg.DescribeTransactionsResponseTransactionState, state txn.State) {
-	one.State, one.TimeoutMillis, one.StartTimestamp = state.Phase.String(), int32(state.Timeout.Milliseconds()), state.Started
-	one.ProducerID, one.ProducerEpoch = state.Producer.ID, state.Producer.Epoch
+	one.State = state.Phase.String()
+	one.TimeoutMillis = int32(state.Timeout.Milliseconds())
+	one.StartTimestamp = state.Started
+	one.ProducerID = state.Producer.ID
+	one.ProducerEpoch = state.Producer.Epoch
 	for _, p := range state.Partitions {
 		if n := len(one.Topics); n > 0 && one.Topics[n-1].Topic == p.Topic {
 			one.Topics[n-1].Partitions = append(one.Topics[n-1].Partitions, p.Index)

@@ -50,7 +50,9 @@ func (s *controlServer) consumerGroupDescribe(_ context.Context, x *exchange, re
 			}
 			if err != nil {
 				g = kmsg.NewConsumerGroupDescribeResponseGroup()
-				g.Group, g.ErrorCode, g.ErrorMessage = name, codeOf(err), messageOf(err)
+				g.Group = name
+				g.ErrorCode = codeOf(err)
+				g.ErrorMessage = messageOf(err)
 			}
 			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 				g.AuthorizedOperations = x.operations(auth.Group(name))

@@ -34,7 +34,8 @@ var listConfigResourcesAPI = declaration{
 
 func (s *controlServer) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
-	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 || x.version == 0 {
+	resp.ErrorCode = codeOf(x.cluster())
+	if resp.ErrorCode != 0 || x.version == 0 {
 		return resp
 	}
 	for _, kind := range req.ResourceTypes {
@@ -48,7 +49,8 @@ func (s *controlServer) listConfigResources(_ context.Context, x *exchange, req 
 	}
 	add := func(kind int8, name string) {
 		r := kmsg.NewListConfigResourcesResponseConfigResource()
-		r.Type, r.Name = kind, name
+		r.Type = kind
+		r.Name = name
 		resp.ConfigResources = append(resp.ConfigResources, r)
 	}
 	wanted := func(kind int8) bool {

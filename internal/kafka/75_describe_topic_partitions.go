@@ -42,7 +42,8 @@ func (s *controlServer) describeTopicPartitions(ctx context.Context, x *exchange
 	if err != nil { // it has no place of its own: each topic gets it, as in Kafka
 		for i := range req.Topics {
 			rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			rt.Topic, rt.ErrorCode = &req.Topics[i].Topic, codeOf(err)
+			rt.Topic = &req.Topics[i].Topic
+			rt.ErrorCode = codeOf(err)
 			resp.Topics = append(resp.Topics, rt)
 		}
 		return resp
@@ -113,7 +114,9 @@ func (s *controlServer) fromCursor(x *exchange, req *kmsg.DescribeTopicPartition
 
 func noSuchTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	rt.Topic, rt.IsInternal, rt.ErrorCode = &name, backend.InternalTopic(name), kerr.UnknownTopicOrPartition.Code
+	rt.Topic = &name
+	rt.IsInternal = backend.InternalTopic(name)
+	rt.ErrorCode = kerr.UnknownTopicOrPartition.Code
 	if !validTopic(name) {
 		rt.ErrorCode = kerr.InvalidTopicException.Code
 	}
@@ -123,15 +126,23 @@ func noSuchTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 // describePartitions tells of a topic's partitions from first to before end.
 func describePartitions(t backend.TopicInfo, first, end int, live live, operations int32) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, t.Internal, operations
+	rt.Topic = &t.Name
+	rt.TopicID = t.ID
+	rt.IsInternal = t.Internal
+	rt.AuthorizedOperations = operations
 	for _, p := range t.Partitions[first:end] {
 		rp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		rp.Partition, rp.LeaderID, rp.LeaderEpoch = p.Index, p.Leader, p.Epoch
+		rp.Partition = p.Index
+		rp.LeaderID = p.Leader
+		rp.LeaderEpoch = p.Epoch
 		if !live.has(p.Leader) {
 			rp.LeaderID = -1
 		}
-		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, p.Offline
-		rp.EligibleLeaderReplicas, rp.LastKnownELR = []int32{}, []int32{} // null would be: not known
+		rp.Replicas = p.Replicas
+		rp.ISR = p.ISR
+		rp.OfflineReplicas = p.Offline
+		rp.EligibleLeaderReplicas = []int32{}
+		rp.LastKnownELR = []int32{} // null would be: not known
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt

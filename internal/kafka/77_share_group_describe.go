@@ -43,7 +43,9 @@ func (s *controlServer) shareGroupDescribe(_ context.Context, x *exchange, req *
 			}
 			if err != nil {
 				g = kmsg.NewShareGroupDescribeResponseGroup()
-				g.GroupID, g.ErrorCode, g.ErrorMessage = name, codeOf(err), messageOf(err)
+				g.GroupID = name
+				g.ErrorCode = codeOf(err)
+				g.ErrorMessage = messageOf(err)
 			}
 			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 				g.AuthorizedOperations = x.operations(auth.Group(name))

@@ -89,7 +89,8 @@ func (c *ShareCall) Result(p SharePartition) *ShareResult {
 
 func (s *Server) shareFetch(ctx context.Context, x *exchange, req *kmsg.ShareFetchRequest) {
 	c := &ShareCall{Request: req, Acks: acksOf(req), Superseded: make(chan struct{}), results: map[SharePartition]*ShareResult{}, s: s, x: x, arrived: time.Now()}
-	c.grant, c.quota = grant{x: x}, x.fetchQuota()
+	c.grant = grant{x: x}
+	c.quota = x.fetchQuota()
 	var turn shareTurn
 	err := c.validate()
 	if err == nil {
@@ -99,7 +100,8 @@ func (s *Server) shareFetch(ctx context.Context, x *exchange, req *kmsg.ShareFet
 	x.conn.wg.Go(func() {
 		if err == nil {
 			turn.run(func() {
-				if err = c.serve(ctx); err != nil && req.ShareSessionEpoch == sessionInitial {
+				err = c.serve(ctx)
+				if err != nil && req.ShareSessionEpoch == sessionInitial {
 					turn.abandon()
 				}
 			})
@@ -144,7 +146,8 @@ func (c *ShareCall) validate() error {
 // serve carries the request out, after the session's earlier ones.
 func (c *ShareCall) serve(ctx context.Context) error {
 	if req := c.Request; req.ShareSessionEpoch == sessionFinal {
-		req.MaxRecords, req.MaxWaitMillis = 0, 0
+		req.MaxRecords = 0
+		req.MaxWaitMillis = 0
 		defer c.session.release()
 	} else if c.isFetch() {
 		if err := c.session.update(c); err != nil {

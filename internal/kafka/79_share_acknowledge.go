@@ -72,13 +72,15 @@ func (c *ShareCall) acknowledge() {
 		if err == nil && !c.Request.IsRenewAck && slices.ContainsFunc(acks, renews) {
 			err = backend.Errorf(kerr.InvalidRequest, "a renewal needs version 2 of the request, with IsRenewAck")
 		}
-		if c.Result(p).AckErr = err; err == nil {
+		c.Result(p).AckErr = err
+		if err == nil {
 			waits[p] = c.s.opts.Shares.Acknowledge(part, c.session.group, c.session.member, acks)
 		}
 	}
 	for p, wait := range waits {
 		r := c.Result(p)
-		if r.AckErr = wait(); r.AckErr == nil {
+		r.AckErr = wait()
+		if r.AckErr == nil {
 			c.s.shareMetrics.count(c.Acks[p])
 		}
 	}

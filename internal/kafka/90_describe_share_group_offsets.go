@@ -36,7 +36,8 @@ var describeShareGroupOffsetsAPI = declaration{
 }
 
 func (s *controlServer) describeShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DescribeShareGroupOffsetsRequest) {
-	whole, detailed := make(once[string]), make(once[string])
+	whole := make(once[string])
+	detailed := make(once[string])
 	groups := slices.DeleteFunc(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 		return g.Topics == nil && !whole.first(g.GroupID)
 	})
@@ -84,7 +85,9 @@ func (c *shareOffsetsCall) described(t kmsg.DescribeShareGroupOffsetsRequestGrou
 	for _, index := range t.Partitions {
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: index, StartOffset: -1, Lag: -1}
 		if r := c.results[topicPartition{t.Topic, index}]; r.Found {
-			p.StartOffset, p.Lag, p.LeaderEpoch = r.Start, r.Lag, r.LeaderEpoch
+			p.StartOffset = r.Start
+			p.Lag = r.Lag
+			p.LeaderEpoch = r.LeaderEpoch
 			if r.Report != nil {
 				tagged.ShareReport.Set(&p, r.Report)
 			}

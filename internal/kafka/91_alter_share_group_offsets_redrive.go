@@ -41,7 +41,8 @@ func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsReq
 		}
 	}
 	if c.topic(r.Topic)(r.Partition, 0, ""); len(c.req.Partitions) > 0 {
-		c.req.Partitions[0].Op, c.req.Partitions[0].Redrive = share.Redrive, r.Change
+		c.req.Partitions[0].Op = share.Redrive
+		c.req.Partitions[0].Redrive = r.Change
 	} else if c.refused == nil { // the partition is unknown or denied
 		respond(new(group.ShareOffsetsResponse))
 		return

@@ -53,7 +53,8 @@ func (s *controlServer) deleteShareGroupOffsets(_ context.Context, x *exchange, 
 			if first := c.results[topicPartition{t.Topic, 0}]; first.Code != 0 {
 				r = first
 			} else if !had {
-				r.Code, r.Message = kerr.UnknownTopicOrPartition.Code, "The share group has no offsets in this topic."
+				r.Code = kerr.UnknownTopicOrPartition.Code
+				r.Message = "The share group has no offsets in this topic."
 				delete(c.ids, t.Topic)
 			}
 			resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: c.ids[t.Topic], ErrorCode: r.Code, ErrorMessage: shareResultMessage(r)})

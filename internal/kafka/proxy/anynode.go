@@ -56,7 +56,8 @@ func (s *session) forward(ctx context.Context, call *kafka.Call, req kmsg.Reques
 	}
 	api := kmsg.NameForKey(req.Key())
 	lost := func(err error) {
-		if try < anyTries && to < 0 && kafka.RouteOf(req).Repeatable && s.ctx.Err() == nil {
+		anyNodeWillDo := to < 0 && kafka.RouteOf(req).Repeatable
+		if anyNodeWillDo && try < anyTries && s.ctx.Err() == nil {
 			s.g.metrics.retried.WithLabelValues(api).Inc()
 			s.later(func() { s.forward(s.ctx, call, req, to, rewrite, try+1) })
 			return

@@ -47,7 +47,8 @@ func (s *session) describeOne(call *kafka.Call, req *kmsg.DescribeConfigsRequest
 	var err error = kerr.BrokerNotAvailable
 	if found {
 		var resp kmsg.Response
-		if resp, err = s.ask(node, &one, call.ClientID(), anyLimit); err == nil {
+		resp, err = s.ask(node, &one, call.ClientID(), anyLimit)
+		if err == nil {
 			if told := resp.(*kmsg.DescribeConfigsResponse).Resources; len(told) == 1 {
 				told[0].ResourceName = r.ResourceName
 				return told[0]
@@ -56,7 +57,8 @@ func (s *session) describeOne(call *kafka.Call, req *kmsg.DescribeConfigsRequest
 		}
 	}
 	rr := kmsg.NewDescribeConfigsResponseResource()
-	rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+	rr.ResourceType = r.ResourceType
+	rr.ResourceName = r.ResourceName
 	rr.ErrorCode, rr.ErrorMessage = kerr.BrokerNotAvailable.Code, kmsg.StringPtr("the node can't be asked: "+err.Error())
 	return rr
 }
@@ -72,7 +74,8 @@ func (s *session) alterConfigs(ctx context.Context, call *kafka.Call, req *kmsg.
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for _, r := range req.Resources {
 		rr := kmsg.NewAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+		rr.ResourceType = r.ResourceType
+		rr.ResourceName = r.ResourceName
 		rr.ErrorCode, rr.ErrorMessage = kerr.InvalidRequest.Code, kmsg.StringPtr(noConfigs)
 		resp.Resources = append(resp.Resources, rr)
 	}
@@ -90,7 +93,8 @@ func (s *session) incrementalAlterConfigs(ctx context.Context, call *kafka.Call,
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
 		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
+		rr.ResourceType = r.ResourceType
+		rr.ResourceName = r.ResourceName
 		rr.ErrorCode, rr.ErrorMessage = kerr.InvalidRequest.Code, kmsg.StringPtr(noConfigs)
 		resp.Resources = append(resp.Resources, rr)
 	}

@@ -133,13 +133,16 @@ func (s *session) coordinator(ctx context.Context, group kafka.CoordinatorKey) (
 	ctx, cancel := context.WithTimeout(ctx, coordinatorLimit)
 	defer cancel()
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.Version, req.CoordinatorType, req.CoordinatorKeys = 4, group.Type, []string{group.Name}
+	req.Version = 4
+	req.CoordinatorType = group.Type
+	req.CoordinatorKeys = []string{group.Name}
 	for {
 		node, err := s.findCoordinator(ctx, req)
 		if err == nil || !errors.Is(err, kerr.CoordinatorNotAvailable) {
 			return node, err
 		}
-		if _ = pace.Sleep(ctx, retryPause); ctx.Err() != nil {
+		_ = pace.Sleep(ctx, retryPause)
+		if ctx.Err() != nil {
 			return -1, err
 		}
 	}

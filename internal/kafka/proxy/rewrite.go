@@ -81,8 +81,10 @@ func (*session) rewriteQuorum(_ *kmsg.DescribeQuorumRequest, r *kmsg.DescribeQuo
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; p.ErrorCode == 0 {
 				self := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-				self.ReplicaID, self.LogEndOffset = NodeID, p.HighWatermark
-				p.LeaderID, p.CurrentVoters = NodeID, []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{self}
+				self.ReplicaID = NodeID
+				self.LogEndOffset = p.HighWatermark
+				p.LeaderID = NodeID
+				p.CurrentVoters = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{self}
 			}
 		}
 	}
