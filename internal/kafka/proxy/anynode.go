@@ -35,68 +35,83 @@ func adminTimeout(millis int32) time.Duration {
 	return time.Duration(max(millis, 0))*time.Millisecond + adminSlack + anyLimit
 }
 
-// anyNode forwards a request to the home node. rewrite makes the client's answer
-// of the node's; nil leaves it as it is.
-func (s *session) anyNode(ctx context.Context, call *kafka.Call, rewrite func(kmsg.Response)) {
-	s.forward(ctx, call, call.Request, -1, rewrite, 1)
+// A homeCall is a request on its way to the home node.
+type homeCall struct {
+	*kafka.Call
+	s       *session
+	rewrite func(kmsg.Response) // nil passes the response on as it is
+	tries   int
 }
 
-// forward sends a request to a node, or with -1 to the home node.
-func (s *session) forward(ctx context.Context, call *kafka.Call, req kmsg.Request, to int32, rewrite func(kmsg.Response), try int) {
-	node := to
-	if node < 0 {
-		hctx, cancel := context.WithTimeout(ctx, homeLimit)
-		var err error
-		node, err = s.g.view.awaitHome(hctx)
-		cancel()
-		if err != nil {
-			s.client.Abort(err)
-			return
-		}
-	}
-	api := kmsg.NameForKey(req.Key())
-	lost := func(err error) {
-		anyNodeWillDo := to < 0 && kafka.RouteOf(req).Repeatable
-		if anyNodeWillDo && try < anyTries && s.ctx.Err() == nil {
-			s.g.metrics.retried.WithLabelValues(api).Inc()
-			s.later(func() { s.forward(s.ctx, call, req, to, rewrite, try+1) })
-			return
-		}
-		s.client.Abort(fmt.Errorf("%s at node %d: %w", api, node, err))
-	}
-	if !s.takes(node, req) {
-		return
-	}
-	l, err := s.link(node, classOther)
+// anyNode forwards a request to the home node. rewrite changes the response, and may be nil.
+func (s *session) anyNode(ctx context.Context, call *kafka.Call, rewrite func(kmsg.Response)) {
+	c := &homeCall{Call: call, s: s, rewrite: rewrite}
+	c.start(ctx)
+}
+
+// start waits until there is a home node, and sends it the request.
+func (c *homeCall) start(ctx context.Context) {
+	c.tries++
+	ctx, cancel := context.WithTimeout(ctx, homeLimit)
+	defer cancel()
+	node, err := c.s.g.view.awaitHome(ctx)
 	if err != nil {
-		lost(err)
+		c.s.client.Abort(err)
 		return
 	}
-	f := newFlight(req, call.ClientID())
-	f.deadline = time.Now().Add(limitOf(req))
+	if !c.s.takes(node, c.Request) {
+		return
+	}
+	if err := c.send(node); err != nil {
+		c.fail(node, err)
+	}
+}
+
+func (c *homeCall) send(node int32) error {
+	l, err := c.s.link(node, classOther)
+	if err != nil {
+		return err
+	}
+	f := newFlight(c.Request, c.ClientID())
+	f.deadline = time.Now().Add(limitOf(c.Request))
 	f.done = func(body []byte, release func(), _ bool, err error) {
 		if err != nil {
-			lost(err)
+			c.fail(node, err)
 			return
 		}
-		if rewrite == nil {
-			call.ReplyBody(body)
-			release()
-			return
-		}
-		resp, err := decode(req, body)
+		c.receive(body, release)
+	}
+	c.s.g.metrics.forwarded.WithLabelValues(kmsg.NameForKey(c.Request.Key())).Inc()
+	return l.send(f)
+}
+
+// receive passes the node's response on, and releases its body.
+func (c *homeCall) receive(body []byte, release func()) {
+	if c.rewrite == nil {
+		c.ReplyBody(body)
 		release()
-		if err != nil {
-			s.client.Abort(err)
-			return
-		}
-		rewrite(resp)
-		call.Reply(resp)
+		return
 	}
-	s.g.metrics.forwarded.WithLabelValues(api).Inc()
-	if err := l.send(f); err != nil {
-		lost(err)
+	resp, err := decode(c.Request, body)
+	release()
+	if err != nil {
+		c.s.client.Abort(err)
+		return
 	}
+	c.rewrite(resp)
+	c.Reply(resp)
+}
+
+// fail handles the loss of a node. It repeats a request that changes nothing, and otherwise ends the connection.
+func (c *homeCall) fail(node int32, err error) {
+	api := kmsg.NameForKey(c.Request.Key())
+	mayRepeat := kafka.RouteOf(c.Request).Repeatable && c.tries < anyTries
+	if !mayRepeat || c.s.ctx.Err() != nil {
+		c.s.client.Abort(fmt.Errorf("%s at node %d: %w", api, node, err))
+		return
+	}
+	c.s.g.metrics.retried.WithLabelValues(api).Inc()
+	c.s.later(func() { c.start(c.s.ctx) })
 }
 
 // later does f in the background, unless the session is closed.
