@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -24,7 +25,7 @@ func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, erro
 }
 
 // findCoordinator returns the live leader of the partition of an internal topic that has a name.
-func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, name string) (int32, error) {
+func (b *Broker) findCoordinator(ctx context.Context, topic *statelog.Topic, name string) (int32, error) {
 	retry := time.NewTicker(awaitPause)
 	defer retry.Stop()
 	for {

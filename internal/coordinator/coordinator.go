@@ -13,11 +13,12 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 )
 
 // Options of a coordinator. All but Topics, Metrics and MaxWaiting are needed.
 type Options struct {
-	Log    Log
+	Log    statelog.Log
 	Term   uint64 // of the replica's leadership
 	Groups group.Config
 	Now    func() time.Time
@@ -228,7 +229,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		m, err := c.load(ctx)
 		jobs.Coordinator.Note(c.opts.Board, c, err)
 		switch {
-		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
+		case errors.Is(err, statelog.ErrTermOver) || ctx.Err() != nil:
 			return
 		case err != nil:
 			c.log.Error("cannot load the groups of a partition, retrying", "err", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -40,7 +41,7 @@ func start(t testing.TB, opts Options) (c *Coordinator, stop func()) {
 }
 
 // startCommitted starts a coordinator to which group g has committed 1.
-func startCommitted(t testing.TB, l Log) (c *Coordinator, stop func()) {
+func startCommitted(t testing.TB, l statelog.Log) (c *Coordinator, stop func()) {
 	t.Helper()
 	c, stop = start(t, options(l))
 	serves(t, c)

@@ -37,8 +37,7 @@
 //
 // Offsets of a transaction are a transactional batch, and stay pending in the machine until
 // their marker is committed. Markers pass through the same goroutine (Mark), so that no fetch
-// after a marker's acknowledgement sees the old offsets. [Scan] leaves out aborted batches.
-// internal/coordinator/transactions shares [Log], [Scan], [Set], [Relay] and [Topic].
+// after a marker's acknowledgement sees the old offsets. [statelog.Scan] leaves out aborted batches.
 //
 // # Sessions
 //
@@ -52,5 +51,5 @@
 //
 // # Lock order
 //
-// Manager.mu, then Set.mu, then Coordinator.mu, under which nothing is called.
+// Manager.mu, then the lock of its [statelog.Set], then Coordinator.mu, under which nothing is called.
 package coordinator

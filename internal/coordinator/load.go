@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 )
 
 // load returns a machine that knows what the log holds. Errors: those of Scan.
@@ -18,7 +19,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 	c.altered = false
 	c.mu.Unlock()
 	records, unread := 0, 0
-	err := Scan(ctx, c.opts.Log, c.opts.Term, func(s Stored) {
+	err := statelog.Scan(ctx, c.opts.Log, c.opts.Term, func(s statelog.Stored) {
 		records++
 		r := group.Record{Key: slices.Clone(s.Key), Value: slices.Clone(s.Value)} // Clone keeps nil, a tombstone, and empty apart
 		var err error

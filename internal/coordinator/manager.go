@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/model/share"
 	"github.com/raftsman/raftsman/internal/replica"
@@ -27,10 +28,10 @@ const OffsetsTopic = "__consumer_offsets"
 // node leads, for as long as a term lasts.
 type Manager struct {
 	ManagerOptions
-	Topic   *Topic
+	Topic   *statelog.Topic
 	metrics *Metrics
 	shares  *shareLeaders
-	running Set[*Coordinator]
+	running statelog.Set[*Coordinator]
 	wg      sync.WaitGroup // Run
 
 	// The configuration, as of these revisions of the keys that alter it. run's alone.
@@ -78,8 +79,8 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	}
 	g := &Manager{ManagerOptions: opts, metrics: metrics, handoffs: make(map[int32][]handoff), revisions: [4]int64{-1}}
 	g.shares = newShareLeaders(g)
-	g.running.ended = g.handOff
-	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
+	g.running.Ended = g.handOff
+	g.Topic = statelog.NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
 	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
 	return g, nil
 }
@@ -144,7 +145,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 	if g.closed {
 		return
 	}
-	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
+	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log statelog.Log, term uint64) *Coordinator {
 		c := New(Options{
 			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics, RunJob: g.shares.run,
 			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index), Board: g.Board,
@@ -156,7 +157,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 		g.settleLocked(index, c)
 		return c
 	})
-	g.Budget.SetShare(BudgetShare(v.Topics.Get(OffsetsTopic), g.Replicas, len(g.All())))
+	g.Budget.SetShare(statelog.BudgetShare(v.Topics.Get(OffsetsTopic), g.Replicas, len(g.All())))
 }
 
 // Of returns the coordinator of a partition, or nil if it does not run on this node.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/replica"
 )
 
@@ -45,7 +46,7 @@ type handoff struct {
 }
 
 // handOff tells the next leader of a partition what its last coordinator here knew.
-func (g *Manager) handOff(ctx context.Context, r *Running[*Coordinator]) {
+func (g *Manager) handOff(ctx context.Context, r *statelog.Running[*Coordinator]) {
 	known, ago := r.Coordinator.Sessions()
 	if len(known) == 0 {
 		return
@@ -55,8 +56,8 @@ func (g *Manager) handOff(ctx context.Context, r *Running[*Coordinator]) {
 	defer cancel()
 	for {
 		changed := g.Changes.Wait()
-		if l, ok := g.Leaders.Of(r.id); ok && l.Term > r.term {
-			for _, msg := range sessionsMessages(r.id, r.term, known, ago+time.Since(began)) {
+		if l, ok := g.Leaders.Of(r.ID); ok && l.Term > r.Term {
+			for _, msg := range sessionsMessages(r.ID, r.Term, known, ago+time.Since(began)) {
 				if l.Node == g.Self {
 					_, _ = g.importSessions(l.Node, msg) // led here again
 				} else {
@@ -129,9 +130,9 @@ func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if r := g.running.Of(m.Index); r != nil && r.term > m.Term {
+	if r := g.running.Of(m.Index); r != nil && r.Term > m.Term {
 		// A coordinator that tells late was paused, and its members' time was not.
-		if time.Since(r.began) < handoffTimeout {
+		if time.Since(r.Began) < handoffTimeout {
 			r.Coordinator.Inherit(m.sessions())
 		}
 		return nil, nil

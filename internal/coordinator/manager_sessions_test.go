@@ -149,7 +149,7 @@ func TestManagerHandsOffSessions(t *testing.T) {
 	}
 
 	g.Leaders.Set(peers.PartitionID{TopicID: "T"}, 71, p.Group().Status().Term+1, true)
-	g.running.Of(0).stop()
+	g.running.Of(0).Stop()
 	g.running.Wait()
 	if got := g.handoffs[0]; len(got) != 1 || got[0].Groups[0].LeftMS[member] <= 0 {
 		t.Errorf("the next coordinator gets %+v, want the session of %s", got, member)

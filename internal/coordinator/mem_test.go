@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -215,7 +216,7 @@ func (a *asked) answered() bool {
 	}
 }
 
-func options(l Log) Options {
+func options(l statelog.Log) Options {
 	n := 0
 	return Options{
 		Log: l, Term: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler),

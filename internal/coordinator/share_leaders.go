@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/share"
@@ -28,7 +29,7 @@ const (
 
 // shareQuestion has a group's commands or queries for one node. It can be repeated.
 type shareQuestion struct {
-	Envelope
+	statelog.Envelope
 	Group   string        `json:"group"`
 	Confirm bool          `json:"confirm,omitempty"` // queries confirm the leadership first
 	Items   []shareItem   `json:"items"`
@@ -63,21 +64,21 @@ func (i shareItem) id() peers.PartitionID {
 }
 
 type shareAnswer struct {
-	Envelope
+	statelog.Envelope
 	Results []group.ShareResult `json:"results"` // for each item
 }
 
 // shareLeaders carries the jobs of share groups to the partitions' leaders, and executes them there.
 type shareLeaders struct {
 	g       *Manager
-	relay   *Relay[shareQuestion, shareAnswer]
+	relay   *statelog.Relay[shareQuestion, shareAnswer]
 	queries sync.WaitGroup
 	warned  atomic.Int64 // Unix ms
 }
 
 func newShareLeaders(g *Manager) *shareLeaders {
 	s := &shareLeaders{g: g}
-	s.relay = NewRelay(g.Self, g.Host.Net(), peers.KindShareQuestion, peers.KindShareAnswer, g.Changes, s.serve)
+	s.relay = statelog.NewRelay(g.Self, g.Host.Net(), peers.KindShareQuestion, peers.KindShareAnswer, g.Changes, s.serve)
 	return s
 }
 
@@ -94,9 +95,9 @@ func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
 	left := make([]shareItem, len(job.Partitions))
 	for i, p := range job.Partitions {
 		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &job.Partitions[i]}
-		left[i].of.Result = shareResult(ErrNoAnswer)
+		left[i].of.Result = shareResult(statelog.ErrNoAnswer)
 	}
-	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
+	for pause := statelog.MinPause; ; pause = min(2*pause, statelog.MaxPause) {
 		changed := s.g.Changes.Wait()
 		s.askAll(ctx, job, left)
 		left = slices.DeleteFunc(left, func(i shareItem) bool {
@@ -170,7 +171,7 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 			}
 		})
 	}
-	a.Results = slices.Repeat([]group.ShareResult{shareResult(ErrNoAnswer)}, len(q.Items))
+	a.Results = slices.Repeat([]group.ShareResult{shareResult(statelog.ErrNoAnswer)}, len(q.Items))
 	room := share.MaxFinished
 	for range q.Items {
 		select {
@@ -226,7 +227,7 @@ func shareResult(err error) group.ShareResult {
 	case errors.Is(err, partition.ErrInvalidRecord):
 		code = kerr.InvalidRequest
 	case errors.Is(err, partition.ErrNotLeader):
-		err = ErrNoAnswer
+		err = statelog.ErrNoAnswer
 	}
 	fenced, _ := errors.AsType[share.FencedError](err)
 	return group.ShareResult{Code: code.Code, Message: err.Error(), Fenced: fenced.Current}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftsman/raftsman/internal/base/jobs"
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/registry/catalog"
@@ -19,7 +19,7 @@ import (
 type leader struct {
 	opts    Options
 	topicID string
-	log     coordinator.Log
+	log     statelog.Log
 	term    uint64
 	catalog *catalog.Catalog
 	next    atomic.Int64  // the catalog has all records before this offset
@@ -30,7 +30,7 @@ type leader struct {
 	unreadable error      // of a record that stops the registry
 }
 
-func newLeader(opts Options, topicID string, log coordinator.Log, term uint64) *leader {
+func newLeader(opts Options, topicID string, log statelog.Log, term uint64) *leader {
 	return &leader{opts: opts, topicID: topicID, log: log, term: term, catalog: catalog.New(), writing: make(chan struct{}, 1)}
 }
 
@@ -62,12 +62,12 @@ func (l *leader) catchUp(ctx context.Context) error {
 	if l.unreadable != nil {
 		return l.unreadable
 	}
-	end, err := coordinator.ScanFrom(ctx, l.log, l.term, l.next.Load(), func(s coordinator.Stored) {
+	end, err := statelog.ScanFrom(ctx, l.log, l.term, l.next.Load(), func(s statelog.Stored) {
 		if err := l.catalog.Apply(catalog.Record{Key: s.Key, Value: s.Value}); err != nil && l.unreadable == nil {
 			l.unreadable = fmt.Errorf("offset %d of %s: %w", s.Offset, config.SchemasTopic, err)
 		}
 	})
-	if errors.Is(err, coordinator.ErrTermOver) || ctx.Err() != nil {
+	if errors.Is(err, statelog.ErrTermOver) || ctx.Err() != nil {
 		return errNoLeader
 	}
 	if err = errors.Join(err, l.unreadable); err == nil {

@@ -70,7 +70,7 @@ import (
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/client/adminclient"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/config"
@@ -111,7 +111,7 @@ type Service struct {
 	peers   *adminclient.Client
 	limits  limits
 	console chan struct{} // held while the console compiles a schema
-	leaders coordinator.Set[*leader]
+	leaders statelog.Set[*leader]
 }
 
 // New returns a service that can lead once Run is called.
@@ -139,7 +139,7 @@ func (s *Service) Run(ctx context.Context) {
 		if !config.IsRegistry(config.SchemasTopic, t.Config) {
 			t.Partitions = 0
 		}
-		s.leaders.Follow(ctx, t, b.Replicas, func(_ int32, log coordinator.Log, term uint64) *leader { return newLeader(s.opts, t.ID, log, term) })
+		s.leaders.Follow(ctx, t, b.Replicas, func(_ int32, log statelog.Log, term uint64) *leader { return newLeader(s.opts, t.ID, log, term) })
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -12,7 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/base/pace"
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -26,7 +26,7 @@ type Config struct {
 
 // Options of a Coordinator. All but Budget and Reached are needed.
 type Options struct {
-	Log    coordinator.Log
+	Log    statelog.Log
 	Term   uint64
 	Config func() Config
 	// NewID returns a producer id that was never used.
@@ -69,7 +69,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		s, err := c.load(ctx)
 		jobs.Coordinator.Note(c.Board, c, err)
 		switch {
-		case errors.Is(err, coordinator.ErrTermOver) || ctx.Err() != nil:
+		case errors.Is(err, statelog.ErrTermOver) || ctx.Err() != nil:
 			return
 		case err != nil:
 			c.Logger.Error("cannot load the transactions of a partition, retrying", "err", err)
@@ -86,7 +86,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 
 func (c *Coordinator) load(ctx context.Context) (*session, error) {
 	s := &session{Coordinator: c, ids: make(map[string]*entry), holds: make(map[string]*hold)}
-	err := coordinator.Scan(ctx, c.Log, c.Term, func(r coordinator.Stored) {
+	err := statelog.Scan(ctx, c.Log, c.Term, func(r statelog.Stored) {
 		switch id, state, err := txn.Decode(r.Key, r.Value); {
 		case err != nil:
 			jobs.SkippedRecords.Note(c.Board, c, err)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 )
 
 // Enlist asks the id's coordinator, wherever it is, for the number of the transaction. It follows
@@ -16,8 +16,8 @@ func (m *Manager) Enlist(ctx context.Context, n Enlistment) (number int64, err e
 }
 
 func (m *Manager) askCoordinator(ctx context.Context, transactionalID string, q question) (number int64, err error) {
-	last := coordinator.ErrNoAnswer
-	for pause := coordinator.MinPause; ; pause = min(2*pause, coordinator.MaxPause) {
+	last := statelog.ErrNoAnswer
+	for pause := statelog.MinPause; ; pause = min(2*pause, statelog.MaxPause) {
 		changed := m.Changes.Wait()
 		if id, ok := PartitionOf(m.Store.View(), transactionalID); ok {
 			node := m.Groups.Leader(id)
@@ -28,7 +28,7 @@ func (m *Manager) askCoordinator(ctx context.Context, transactionalID string, q 
 				}
 			}
 			last = err
-		} else if m.Store.Connected() && pause == coordinator.MaxPause {
+		} else if m.Store.Connected() && pause == statelog.MaxPause {
 			return 0, kerr.InvalidProducerIDMapping // no id was ever initialized
 		}
 		if !m.relay.Pause(ctx, changed, pause) {

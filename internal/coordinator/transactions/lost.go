@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/model/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -29,7 +29,7 @@ func (m *Manager) watchLost(ctx context.Context) {
 	for pause := lostInterval; pace.Sleep(ctx, pause) == nil; {
 		pause = lostInterval
 		if m.abortLost(ctx) {
-			pause = coordinator.MaxPause // the next oldest may be lost too
+			pause = statelog.MaxPause // the next oldest may be lost too
 		}
 	}
 }

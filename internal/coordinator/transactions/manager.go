@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
@@ -46,10 +47,10 @@ type ManagerOptions struct {
 // enlistments and markers between the nodes.
 type Manager struct {
 	ManagerOptions
-	Topic   *coordinator.Topic
+	Topic   *statelog.Topic
 	metrics *Metrics
-	relay   *coordinator.Relay[question, answer]
-	running coordinator.Set[*Coordinator]
+	relay   *statelog.Relay[question, answer]
+	running statelog.Set[*Coordinator]
 }
 
 // NewManager handles the peers' messages. It is called before the network starts.
@@ -59,8 +60,8 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		return nil, err
 	}
 	m := &Manager{ManagerOptions: opts, metrics: metrics}
-	m.Topic = coordinator.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
-	m.relay = coordinator.NewRelay(opts.Self, opts.Net, peers.KindTransactionQuestion, peers.KindTransactionAnswer, opts.Changes, m.serve)
+	m.Topic = statelog.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
+	m.relay = statelog.NewRelay(opts.Self, opts.Net, peers.KindTransactionQuestion, peers.KindTransactionAnswer, opts.Changes, m.serve)
 	return m, nil
 }
 
@@ -73,7 +74,7 @@ func (m *Manager) Run(ctx context.Context) {
 		changed := m.Changes.Wait()
 		t := m.Store.View().Topics.Get(StateTopic)
 		m.running.Follow(ctx, t, m.Replicas, m.newCoordinator)
-		m.Budget.SetShare(coordinator.BudgetShare(t, m.Replicas, len(m.running.All())))
+		m.Budget.SetShare(statelog.BudgetShare(t, m.Replicas, len(m.running.All())))
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -84,7 +85,7 @@ func (m *Manager) Run(ctx context.Context) {
 	m.running.Wait()
 }
 
-func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) *Coordinator {
+func (m *Manager) newCoordinator(index int32, log statelog.Log, term uint64) *Coordinator {
 	return New(Options{
 		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Reached: m.Reached, Metrics: m.metrics, Budget: m.Budget,
 		Logger: m.Logger.With("topic", StateTopic, "partition", index), Board: m.Board,
@@ -117,7 +118,7 @@ func (m *Manager) Of(id string) (*Coordinator, error) {
 
 // All returns the coordinators on this node by partition, or an error if one is about to begin.
 func (m *Manager) All() (map[int32]*Coordinator, error) {
-	leads := coordinator.Led(m.Store.View().Topics.Get(StateTopic), m.Replicas)
+	leads := statelog.Led(m.Store.View().Topics.Get(StateTopic), m.Replicas)
 	found := make(map[int32]*Coordinator, len(leads))
 	for i := range leads {
 		r := m.running.Of(i)

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -38,7 +39,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 			jobs.Markers.Note(m.Board, marker.ProducerID, nil)
 		}
 	}()
-	for pause := coordinator.MinPause; len(partitions) > 0; pause = min(2*pause, coordinator.MaxPause) {
+	for pause := statelog.MinPause; len(partitions) > 0; pause = min(2*pause, statelog.MaxPause) {
 		changed := m.Changes.Wait()
 		if partitions = m.markOnce(ctx, marker, partitions); len(partitions) == 0 {
 			break

@@ -5,14 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // question is an enlistment, a marker with its partitions, a part of a switch, or a search. Each can be repeated.
 type question struct {
-	coordinator.Envelope
+	statelog.Envelope
 	Enlist     *Enlistment       `json:"enlist,omitempty"`
 	Marker     *partition.Marker `json:"marker,omitempty"`
 	Partitions []txn.Partition   `json:"partitions,omitempty"`
@@ -26,7 +26,7 @@ type question struct {
 }
 
 type answer struct {
-	coordinator.Envelope
+	statelog.Envelope
 	Number  int64  `json:"number,omitempty"`
 	Code    int16  `json:"code,omitempty"` // Kafka's
 	Message string `json:"message,omitempty"`

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -117,7 +118,7 @@ func (m *Manager) sealHere(ctx context.Context, q sealing) ([]partition.Transact
 		if !coordinator.Covers(q.Seal, v, name) {
 			continue
 		}
-		for _, p := range coordinator.Led(t, m.Replicas) {
+		for _, p := range statelog.Led(t, m.Replicas) {
 			open = append(open, slices.Collect(maps.Values(p.OpenByProducer())))
 		}
 	}

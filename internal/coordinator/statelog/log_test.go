@@ -1,4 +1,4 @@
-package coordinator
+package statelog
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -67,8 +67,9 @@ func TestAppendsCountInTheirTerm(t *testing.T) {
 		next int64
 	}{{uint64(o.Epoch) - 1, partition.ErrNotLeader, 0}, {uint64(o.Epoch), nil, 1}, {uint64(o.Epoch) + 1, partition.ErrNotLeader, 1}} {
 		answer := make(chan error, 1)
-		batch := encodeBatch([]group.Record{{Key: []byte("k"), Value: []byte("v")}}, 1, nil)
-		log.Append(partition.Write{Batch: batch, Term: c.term}, func(r partition.AppendResult) { answer <- r.Err })
+		var b record.Builder
+		b.Add(1, []byte("k"), []byte("v"))
+		log.Append(partition.Write{Batch: b.Batch(), Term: c.term}, func(r partition.AppendResult) { answer <- r.Err })
 		if err := <-answer; !errors.Is(err, c.want) {
 			t.Errorf("decided in term %d, written in %d: %v", c.term, o.Epoch, err)
 		}

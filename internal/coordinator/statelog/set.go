@@ -1,4 +1,4 @@
-package coordinator
+package statelog
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 // Set runs one coordinator, of consumer groups or of transactions, for each partition of an
 // internal topic that this node leads. The zero value is empty.
 type Set[C interface{ Run(context.Context) }] struct {
-	// ended, if set, is called with Follow's context after a coordinator's Run has returned.
-	ended func(context.Context, *Running[C])
+	// Ended, if set, is called with Follow's context after a coordinator's Run has returned.
+	Ended func(context.Context, *Running[C])
 	wg    sync.WaitGroup
 
 	mu      sync.Mutex
@@ -27,11 +27,11 @@ type Set[C interface{ Run(context.Context) }] struct {
 // Running is the coordinator of one partition in one term. It never changes.
 type Running[C any] struct {
 	Coordinator C
-	id          peers.PartitionID
+	ID          peers.PartitionID
 	partition   *partition.Partition
-	term        uint64
-	began       time.Time
-	stop        context.CancelFunc
+	Term        uint64
+	Began       time.Time
+	Stop        context.CancelFunc
 }
 
 // Follow stops the coordinators whose term is over, and starts one for each partition of t that
@@ -47,8 +47,8 @@ func (s *Set[C]) Follow(ctx context.Context, t cluster.Topic, replicas *replica.
 		s.running = make(map[int32]*Running[C])
 	}
 	for i, r := range s.running {
-		if p := led[i]; p != r.partition || p.Group().Status().Term != r.term {
-			r.stop()
+		if p := led[i]; p != r.partition || p.Group().Status().Term != r.Term {
+			r.Stop()
 			delete(s.running, i)
 		}
 	}
@@ -68,8 +68,8 @@ func (s *Set[C]) Follow(ctx context.Context, t cluster.Topic, replicas *replica.
 				delete(s.running, i)
 			}
 			s.mu.Unlock()
-			if s.ended != nil {
-				s.ended(ctx, r)
+			if s.Ended != nil {
+				s.Ended(ctx, r)
 			}
 		})
 	}
