@@ -26,8 +26,8 @@ type Options struct {
 	Board  *jobs.Board
 	// Topics returns the present topics without blocking. Default: there are none.
 	Topics func() *group.Topics
-	// RunJob sets the results of a share group's job. It returns within seconds, or when ctx ends.
-	RunJob func(ctx context.Context, job *group.ShareJob)
+	// RunTask sets the results of a share group's task. It returns within seconds, or when ctx ends.
+	RunTask func(ctx context.Context, task *group.ShareTask)
 	// Metrics count what coordinators do. Default: nobody sees them.
 	Metrics *Metrics
 	// MaxWaiting bounds the requests that are not answered; more are asked to come back. Those that wait
@@ -58,7 +58,7 @@ type Coordinator struct {
 	left     []group.Sessions // of the last machine
 	leftAt   time.Time
 	verified []verdict
-	finished []*group.ShareJob
+	finished []*group.ShareTask
 	flights  []*flight // batches on their way, in order
 }
 

@@ -147,7 +147,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 	}
 	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log statelog.Log, term uint64) *Coordinator {
 		c := New(Options{
-			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics, RunJob: g.shares.run,
+			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics, RunTask: g.shares.run,
 			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index), Board: g.Board,
 		})
 		// Topics may have been deleted while nobody coordinated the partition.

@@ -30,8 +30,8 @@ type term struct {
 	c      *Coordinator
 	m      *group.Machine
 	now    time.Time
-	writes []*group.Write    // to be appended
-	jobs   []*group.ShareJob // to be started
+	writes []*group.Write     // to be appended
+	tasks  []*group.ShareTask // to be started
 	// removed are the topics whose deletion may not be in the log yet.
 	removed []group.DeletedTopic
 	reads   reads
@@ -76,7 +76,7 @@ func (t *term) serve(ctx context.Context) {
 		if t.failed || t.setBack && t.c.flying() == 0 { // the next machine must load all that was sent
 			break
 		}
-		t.startJobs(ctx)
+		t.startTasks(ctx)
 		var due <-chan time.Time
 		if next := t.m.Next(); !next.IsZero() {
 			timer.Reset(next.Sub(t.c.opts.Now()))
@@ -94,19 +94,19 @@ func (t *term) serve(ctx context.Context) {
 	t.resign()
 }
 
-// startJobs runs each job on a goroutine of its own.
-func (t *term) startJobs(ctx context.Context) {
+// startTasks runs each task on a goroutine of its own.
+func (t *term) startTasks(ctx context.Context) {
 	c := t.c
-	for _, job := range t.jobs {
+	for _, task := range t.tasks {
 		t.wg.Go(func() {
-			c.opts.RunJob(ctx, job)
+			c.opts.RunTask(ctx, task)
 			c.mu.Lock()
-			c.finished = append(c.finished, job)
+			c.finished = append(c.finished, task)
 			c.mu.Unlock()
 			c.poke()
 		})
 	}
-	t.jobs = nil
+	t.tasks = nil
 }
 
 // round handles all that has come up. Outcomes go first: what they tell may
@@ -134,8 +134,8 @@ func (t *term) round() {
 		t.take(t.m.Configure(t.now, groups))
 	}
 	t.take(t.m.SetTopics(t.now, c.opts.Topics()))
-	for _, job := range finished {
-		t.take(t.m.Finished(t.now, job))
+	for _, task := range finished {
+		t.take(t.m.Finished(t.now, task))
 	}
 	for _, f := range flights {
 		if t.land(f); t.failed {
@@ -202,7 +202,7 @@ func (t *term) take(fx group.Effects) {
 		}
 	}
 	t.writes = append(t.writes, fx.Writes...)
-	t.jobs = append(t.jobs, fx.Jobs...)
+	t.tasks = append(t.tasks, fx.Tasks...)
 	for _, took := range fx.Rebalanced {
 		t.c.opts.Metrics.rebalanced(took)
 	}

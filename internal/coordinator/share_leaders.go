@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	maxShareItems   = 500             // in one message
-	shareJobTimeout = 4 * time.Second // of a job that a client waits for
-	refusalInterval = time.Minute     // between two warnings
+	maxShareItems    = 500             // in one message
+	shareTaskTimeout = 4 * time.Second // of a task that a client waits for
+	refusalInterval  = time.Minute     // between two warnings
 )
 
 // shareQuestion has a group's commands or queries for one node. It can be repeated.
@@ -68,7 +68,7 @@ type shareAnswer struct {
 	Results []group.ShareResult `json:"results"` // for each item
 }
 
-// shareLeaders carries the jobs of share groups to the partitions' leaders, and executes them there.
+// shareLeaders carries the tasks of share groups to the partitions' leaders, and executes them there.
 type shareLeaders struct {
 	g       *Manager
 	relay   *statelog.Relay[shareQuestion, shareAnswer]
@@ -88,35 +88,35 @@ func (s *shareLeaders) close() {
 	s.queries.Wait()
 }
 
-// run implements Options.RunJob.
-func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
-	ctx, cancel := context.WithTimeout(ctx, shareJobTimeout)
+// run implements Options.RunTask.
+func (s *shareLeaders) run(ctx context.Context, task *group.ShareTask) {
+	ctx, cancel := context.WithTimeout(ctx, shareTaskTimeout)
 	defer cancel()
-	left := make([]shareItem, len(job.Partitions))
-	for i, p := range job.Partitions {
-		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &job.Partitions[i]}
+	left := make([]shareItem, len(task.Partitions))
+	for i, p := range task.Partitions {
+		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &task.Partitions[i]}
 		left[i].of.Result = shareResult(statelog.ErrNoAnswer)
 	}
 	for pause := statelog.MinPause; ; pause = min(2*pause, statelog.MaxPause) {
 		changed := s.g.Changes.Wait()
-		s.askAll(ctx, job, left)
+		s.askAll(ctx, task, left)
 		left = slices.DeleteFunc(left, func(i shareItem) bool {
 			return i.of.Result.Code == 0 || i.of.Result.Refused() || i.of.Result.Fenced != share.Epoch{}
 		})
-		if len(left) == 0 || !job.Awaited || !s.relay.Pause(ctx, changed, pause) {
+		if len(left) == 0 || !task.Awaited || !s.relay.Pause(ctx, changed, pause) {
 			break
 		}
 	}
-	for _, p := range job.Partitions {
+	for _, p := range task.Partitions {
 		if p.Result.Refused() && p.Op != share.Redrive && time.Since(time.UnixMilli(s.warned.Load())) >= refusalInterval {
 			s.warned.Store(time.Now().UnixMilli())
-			s.g.Logger.Warn("a partition refuses a command of a share group", "group", job.Group, "topic", p.Topic, "partition", p.Index, "err", p.Result.Message)
+			s.g.Logger.Warn("a partition refuses a command of a share group", "group", task.Group, "topic", p.Topic, "partition", p.Index, "err", p.Result.Message)
 		}
 	}
 }
 
 // askAll asks all leaders at once, and stores the results that arrive.
-func (s *shareLeaders) askAll(ctx context.Context, job *group.ShareJob, items []shareItem) {
+func (s *shareLeaders) askAll(ctx context.Context, task *group.ShareTask, items []shareItem) {
 	byLeader := map[int32][]shareItem{}
 	for _, item := range items {
 		node := s.g.Leader(item.id())
@@ -126,7 +126,7 @@ func (s *shareLeaders) askAll(ctx context.Context, job *group.ShareJob, items []
 	for node, led := range byLeader {
 		for some := range slices.Chunk(led, maxShareItems) {
 			wg.Go(func() {
-				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: job.Group, Confirm: job.Awaited, Items: some, Creator: job.Creator}, func() bool {
+				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: task.Group, Confirm: task.Awaited, Items: some, Creator: task.Creator}, func() bool {
 					return slices.ContainsFunc(some, func(i shareItem) bool { return s.g.Leader(i.id()) == node })
 				})
 				for i := range min(len(some), len(a.Results)) {

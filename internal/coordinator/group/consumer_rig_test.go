@@ -15,14 +15,14 @@ import (
 // id, and "a0 b1" are two partitions.
 type rig struct {
 	testing.TB
-	m      *Machine
-	cfg    Config
-	now    time.Time
-	topics *Topics
-	log    []Record
-	paused bool // writes stay in flying
-	flying []*Write
-	runJob func(*ShareJob)
+	m       *Machine
+	cfg     Config
+	now     time.Time
+	topics  *Topics
+	log     []Record
+	paused  bool // writes stay in flying
+	flying  []*Write
+	runTask func(*ShareTask)
 }
 
 func newRig(t testing.TB, cfg ConsumerConfig) *rig {
@@ -82,8 +82,8 @@ func (r *rig) take(fx Effects) {
 	if r.flying = append(r.flying, fx.Writes...); !r.paused && len(r.flying) > 0 {
 		r.land(nil)
 	}
-	for _, job := range fx.Jobs {
-		r.runJob(job)
+	for _, task := range fx.Tasks {
+		r.runTask(task)
 	}
 }
 

@@ -138,7 +138,7 @@
 // Such a group has group.share (share.go), and uses the outbox as a KIP-848 group does. Nothing is
 // revoked, so a heartbeat takes its member straight to its target. The start offsets are in the data
 // partitions. The group's ledger (share_ledger.go) says which partitions have them, and sends
-// commands to their leaders as jobs (share_jobs.go):
+// commands to their leaders as tasks (share_tasks.go):
 //
 //  1. It stores the partition as initializing or deleting, with a new state epoch.
 //  2. It sends the command. The partition ignores commands with older epochs from then on.

@@ -44,7 +44,7 @@ type world struct {
 
 	log    []logEntry
 	writes []*pendingWrite
-	tasks  []*group.ShareJob
+	tasks  []*group.ShareTask
 	shares map[shareKey]shareState
 }
 
@@ -236,7 +236,7 @@ func (w *world) take(fx group.Effects) {
 		w.showWrite(write)
 		w.writes = append(w.writes, &pendingWrite{Write: write})
 	}
-	for _, task := range fx.Jobs {
+	for _, task := range fx.Tasks {
 		w.out.output("task", task)
 		w.tasks = append(w.tasks, task)
 	}

@@ -62,7 +62,7 @@ type Effects struct {
 	Parked  []any
 	Replies []Reply
 	Writes  []*Write
-	Jobs    []*ShareJob // may run in any order
+	Tasks   []*ShareTask // may run in any order
 	// Rebalanced is how long rebalances have taken that have ended: from when the
 	// group was no longer stable until it was again.
 	Rebalanced []time.Duration

@@ -57,7 +57,7 @@ type shareMember struct {
 // shareCall is a request that a share group has accepted.
 type shareCall struct {
 	call
-	// respond is nil while the call waits for a job. Each flush calls it, until it returns a response.
+	// respond is nil while the call waits for a task. Each flush calls it, until it returns a response.
 	respond func() kmsg.Response
 	buries  bool // it is a DeleteGroups whose partitions are deleted
 }

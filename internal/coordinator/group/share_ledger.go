@@ -17,7 +17,7 @@ import (
 const (
 	// maxLedger bounds the record of a ledger, so that it can be stored.
 	maxLedger = 768 << 10
-	// ledgerFactor is the ratio of a ledger's memory, with its jobs, to its record.
+	// ledgerFactor is the ratio of a ledger's memory, with its tasks, to its record.
 	ledgerFactor = 24
 )
 
@@ -38,8 +38,8 @@ type ledger struct {
 	pending map[string]bool
 	refused map[string]*failure
 
-	planned, storing []*ShareJob // commands that wait for the next flush, and for the one under way
-	retry            timer       // while it is set, no command is repeated
+	planned, storing []*ShareTask // commands that wait for the next flush, and for the one under way
+	retry            timer        // while it is set, no command is repeated
 	pause            time.Duration
 	checked          time.Time
 }

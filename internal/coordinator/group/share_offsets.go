@@ -158,7 +158,7 @@ func (s *shareGroup) deleteState(c *shareCall, partitions []SharePartition, done
 // deleting reports whether a DeleteGroups is under way.
 func (s *shareGroup) deleting() bool { return s.awaits(kmsg.DeleteGroups) }
 
-// awaits reports whether a request with the key waits for a job.
+// awaits reports whether a request with the key waits for a task.
 func (s *shareGroup) awaits(key kmsg.Key) bool {
 	return slices.ContainsFunc(s.calls, func(c *shareCall) bool { return c.respond == nil && kmsg.Key(c.req.Key()) == key })
 }

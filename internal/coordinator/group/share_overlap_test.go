@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// meanwhile runs f once, before the next job reaches a partition.
+// meanwhile runs f once, before the next task reaches a partition.
 func (r *shareRig) meanwhile(f func()) {
 	r.before = func(SharePartition) {
 		r.before = func(SharePartition) {}

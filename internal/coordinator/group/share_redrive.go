@@ -11,7 +11,7 @@ func (r shareRequests) redrive(c call, req ShareOffsets) {
 		return
 	}
 	accepted := s.accept(c)
-	r.m.fx.Jobs = append(r.m.fx.Jobs, s.ledger.job(req.Partitions, true, func() {
+	r.m.fx.Tasks = append(r.m.fx.Tasks, s.ledger.task(req.Partitions, true, func() {
 		if p := req.Partitions[0]; p.Result.Mirrored && p.Result.State != nil && !s.ledger.own(p.TopicID) {
 			f = fail(kerr.PolicyViolation, "A mirror sets the group's offsets in topic %s: redrive in the source cluster, or promote the topic first.", p.Topic)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
-// shareRig is a rig whose jobs reach partitions with real share state.
+// shareRig is a rig whose tasks reach partitions with real share state.
 type shareRig struct {
 	*rig
 	states  map[partitionID]*share.State
@@ -25,12 +25,12 @@ type shareRig struct {
 
 func newShareRig(t testing.TB) *shareRig {
 	r := &shareRig{rig: newRig(t, ConsumerConfig{}), states: map[partitionID]*share.State{}, before: func(SharePartition) {}}
-	r.runJob = func(job *ShareJob) {
-		for i, p := range job.Partitions {
+	r.runTask = func(task *ShareTask) {
+		for i, p := range task.Partitions {
 			r.before(p)
-			job.Partitions[i].Result = r.execute(p)
+			task.Partitions[i].Result = r.execute(p)
 		}
-		r.take(r.m.Finished(r.now, job))
+		r.take(r.m.Finished(r.now, task))
 	}
 	return r
 }

@@ -15,19 +15,19 @@ import (
 // A failed command is repeated after a pause that doubles.
 const minCommandPause, maxCommandPause = 20 * time.Millisecond, 2 * time.Second
 
-// A ShareJob has commands or queries for the leaders of a share group's partitions. The caller sets
+// A ShareTask has commands or queries for the leaders of a share group's partitions. The caller sets
 // the Result of each partition, and then calls Finished.
-type ShareJob struct {
+type ShareTask struct {
 	Group      string
 	Partitions []SharePartition
-	// Awaited says that a client waits, so the job should outlast an election and read current state.
+	// Awaited says that a client waits, so the task should outlast an election and read current state.
 	Awaited bool
 	Creator fair.Identity // for the partitions' budget; zero if unknown
 
 	done func()
 }
 
-// SharePartition is one partition of a job or of a request.
+// SharePartition is one partition of a task or of a request.
 type SharePartition struct {
 	Topic   string
 	TopicID [16]byte
@@ -78,18 +78,18 @@ func (p SharePartition) failure() *failure {
 	return fail(kerr.TypedErrorForCode(p.Result.Code), "Partition %d of topic %s: %s.", p.Index, p.Topic, p.Result.Message)
 }
 
-// Finished takes in the results of a job, once.
-func (m *Machine) Finished(now time.Time, job *ShareJob) Effects {
+// Finished takes in the results of a task, once.
+func (m *Machine) Finished(now time.Time, task *ShareTask) Effects {
 	if m.resigned {
 		return Effects{}
 	}
 	m.begin(now)
-	job.done()
+	task.done()
 	return m.end()
 }
 
-func (l *ledger) job(partitions []SharePartition, awaited bool, done func()) *ShareJob {
-	return &ShareJob{Group: l.group, Partitions: partitions, Awaited: awaited, Creator: l.creator, done: func() {
+func (l *ledger) task(partitions []SharePartition, awaited bool, done func()) *ShareTask {
+	return &ShareTask{Group: l.group, Partitions: partitions, Awaited: awaited, Creator: l.creator, done: func() {
 		done()
 		l.settle()
 	}}
@@ -99,7 +99,7 @@ func (l *ledger) job(partitions []SharePartition, awaited bool, done func()) *Sh
 func (l *ledger) flushed() { l.storing, l.planned = l.planned, nil }
 
 // release sends the commands of a flush that is stored.
-func (l *ledger) release() { l.m.fx.Jobs, l.storing = append(l.m.fx.Jobs, l.storing...), nil }
+func (l *ledger) release() { l.m.fx.Tasks, l.storing = append(l.m.fx.Tasks, l.storing...), nil }
 
 // nextEpoch returns an epoch above all earlier ones. The machine's counter and the clock only keep a
 // group from repeating an epoch that its log no longer has, after a deletion or a recovery.
@@ -170,7 +170,7 @@ func (l *ledger) command(commands []SharePartition, awaited bool, done func()) {
 			s.status = deleting
 		}
 	}
-	l.planned = append(l.planned, l.job(commands, awaited, func() { l.conclude(commands, awaited, done) }))
+	l.planned = append(l.planned, l.task(commands, awaited, func() { l.conclude(commands, awaited, done) }))
 }
 
 // conclude applies the results of commands, and repeats the fenced ones with a higher epoch. A deposed
@@ -234,7 +234,7 @@ func (l *ledger) query(partitions []SharePartition, awaited bool, done func()) {
 	for i, p := range partitions {
 		before[i] = *l.slot(p)
 	}
-	l.m.fx.Jobs = append(l.m.fx.Jobs, l.job(partitions, awaited, func() {
+	l.m.fx.Tasks = append(l.m.fx.Tasks, l.task(partitions, awaited, func() {
 		var lost []SharePartition
 		for i, p := range partitions {
 			if s := l.slot(p); p.Result.Code == 0 && !p.Result.Found && s.status == initialized && *s == before[i] {
