@@ -18,11 +18,11 @@
 //	  │                                        └──────────────────────────────── Stable
 //	Dead ◄── Empty: deleted, or without offsets
 //
-// A JoinGroup waits while the group is preparing (join.go, rebalance.go), a
-// SyncGroup while it is completing (sync.go). Between the two the generation
+// A JoinGroup waits while the group is preparing (classic_join.go, classic_rebalance.go), a
+// SyncGroup while it is completing (classic_sync.go). Between the two the generation
 // goes up, the protocol is chosen and the leader is told of all members. Static
 // members (KIP-345) that come back without their id take their own place
-// (static.go). Offsets are in commit.go, fetch.go, delete.go and expire.go,
+// (classic_static.go). Offsets are in commit.go, fetch.go, delete.go and expire.go,
 // and those of open transactions in transaction.go.
 //
 // # Records
@@ -107,8 +107,8 @@
 //
 // Such a group has group.consumers (consumer.go), and shares only its offsets with the classic
 // code. It is Empty, Reconciling or Stable. A change of members, subscriptions, topics or assignor
-// gives it a new epoch, with a target for each member (target.go). Each heartbeat takes its member
-// one step towards that target (reconcile.go): it releases what it loses, and then gets the epoch
+// gives it a new epoch, with a target for each member (consumer_target.go). Each heartbeat takes its member
+// one step towards that target (consumer_reconcile.go): it releases what it loses, and then gets the epoch
 // and the partitions that are free. consumerGroup.owners has one owner for each partition, who
 // keeps it until it reports the release or is removed.
 //
@@ -119,7 +119,7 @@
 // Loading builds the group from the last value of each key (consumer_load.go).
 //
 // The first KIP-848 member converts a classic group, whose members are then served by translation
-// (migrate.go, consumer_classic.go). The group is converted back once only classic members are
+// (conversion.go, consumer_classic.go). The group is converted back once only classic members are
 // left and all have the same epoch. It then rebalances, because it has no leader.
 //
 // Non-obvious:

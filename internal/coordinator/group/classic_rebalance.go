@@ -10,7 +10,7 @@ import (
 // when all have, or when the rebalance timeout has passed: the others are then
 // removed. Now the generation's members and protocol are known and all are
 // answered. Then each one's SyncGroup must come within the rebalance timeout,
-// and the leader's brings the assignment (sync.go).
+// and the leader's brings the assignment (classic_sync.go).
 
 // joinRetry is the least time after which a rebalance that nobody has joined is
 // looked at again.
