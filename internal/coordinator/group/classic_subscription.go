@@ -22,8 +22,8 @@ func addSubscription(topics map[string]struct{}, metadata []byte) bool {
 
 // classicSubscription is what a consumer says in JoinGroup.
 type classicSubscription struct {
-	topics []string // sorted and distinct
-	owned  []place  // a member that rebalances eagerly has released all before it joins
+	topics []string         // sorted and distinct
+	owned  []topicPartition // a member that rebalances eagerly has released all before it joins
 	rack   string
 }
 
@@ -48,7 +48,7 @@ func readSubscription(metadata []byte) (s classicSubscription, ok bool) {
 }
 
 // readAssignment decodes what a leader has assigned to a consumer. No bytes are no partitions.
-func readAssignment(assignment []byte) (places []place, userData, ok bool) {
+func readAssignment(assignment []byte) (places []topicPartition, userData, ok bool) {
 	if len(assignment) == 0 {
 		return nil, false, true
 	}
@@ -59,11 +59,11 @@ func readAssignment(assignment []byte) (places []place, userData, ok bool) {
 	return places, userData, version >= 0 && r.err == nil
 }
 
-func (r *reader) places() (all []place) {
+func (r *reader) places() (all []topicPartition) {
 	for n := r.count(6); n > 0 && r.err == nil; n-- {
 		topic := r.string()
 		for _, index := range r.int32s() {
-			all = append(all, place{topic, index})
+			all = append(all, topicPartition{topic, index})
 		}
 	}
 	return all

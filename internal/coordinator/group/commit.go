@@ -74,7 +74,7 @@ func (m *Machine) settleOffers(g *group, accepted []*offer, txn *Transaction, er
 		switch {
 		case err != nil:
 		case txn != nil:
-			m.holdOffset(txn.ProducerID, heldOffset{g, o.place, o.slot}, o.committed)
+			m.holdOffset(txn.ProducerID, heldOffset{g, o.topicPartition, o.slot}, o.committed)
 		default:
 			m.stats.Commits++
 			o.slot.count(o.committed, o.slot.undecided)
@@ -118,7 +118,7 @@ func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
 
 // offer is one partition's part in a commit.
 type offer struct {
-	place
+	topicPartition
 	committed
 	err  *kerr.Error
 	slot *offset
@@ -143,7 +143,7 @@ func (m *Machine) offers(g *group, req *kmsg.OffsetCommitRequest) []offer {
 		t, from := &req.Topics[i], m.clientOrigin(req.Topics[i].Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			o := offer{place: place{t.Topic, p.Partition}}
+			o := offer{topicPartition: topicPartition{t.Topic, p.Partition}}
 			o.committed = committed{p.Offset, max(p.LeaderEpoch, -1), false, from, noMetadata, now, expires, t.TopicID}
 			if p.LeaderEpoch == KeepOrigin && g.offsets[t.Topic][p.Partition] != nil {
 				o.origin = g.offsets[t.Topic][p.Partition].origin

@@ -64,9 +64,9 @@ const (
 
 // Member epochs that mean something else.
 const (
-	epochJoin  = 0
-	epochLeave = -1
-	epochAway  = -2 // a static member has stopped, and its target waits for it
+	epochJoin        = 0
+	epochLeave       = -1
+	epochStaticLeave = -2 // a static member has stopped, and its target waits for it
 )
 
 // consumer is a member of a KIP-848 group.

@@ -127,9 +127,9 @@ func (m *Machine) checkHeartbeat(g *group, c Client, req ConsumerHeartbeat) *fai
 		return invalid("TopicPartitions must be empty when (re-)joining.")
 	case joins && !req.subscribes():
 		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
-	case req.MemberEpoch == epochAway && req.InstanceID == nil && !g.hasStaticConsumer(req.MemberID): // franz-go omits it
+	case req.MemberEpoch == epochStaticLeave && req.InstanceID == nil && !g.hasStaticConsumer(req.MemberID): // franz-go omits it
 		return invalid("InstanceId can't be null.")
-	case req.MemberEpoch < epochAway:
+	case req.MemberEpoch < epochStaticLeave:
 		return invalid("MemberEpoch is invalid.")
 	case req.ServerAssignor != nil && !slices.Contains(m.cfg.Consumer.Assignors, *req.ServerAssignor):
 		return fail(kerr.UnsupportedAssignor, "ServerAssignor %.100s is not supported. Supported assignors: %s.",
@@ -222,7 +222,7 @@ func (m *Machine) joinConsumer(g *group, client Client, req ConsumerHeartbeat) (
 	c, id := g.consumers, req.MemberID
 	x, old := c.members[id], c.static[instance]
 	switch {
-	case old != nil && old != x && old.classic == nil && old.epoch != epochAway:
+	case old != nil && old != x && old.classic == nil && old.epoch != epochStaticLeave:
 		return nil, nil, fail(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, instance, old.id)
 	case x == nil && old == nil && len(c.members) >= m.cfg.Consumer.MaxSize:
 		return nil, nil, fail(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", m.cfg.Consumer.MaxSize)
@@ -248,9 +248,9 @@ func (m *Machine) joinConsumer(g *group, client Client, req ConsumerHeartbeat) (
 
 // leaveConsumer removes a member, or keeps the place of a static one until its session ends.
 func (m *Machine) leaveConsumer(g *group, x *consumer, c call, epoch int32) {
-	if epoch == epochAway {
+	if epoch == epochStaticLeave {
 		kept, _ := x.assigned.split(x.target.has)
-		g.consumers.step(x, epochAway, reconciled)
+		g.consumers.step(x, epochStaticLeave, reconciled)
 		g.consumers.hold(x, kept, nil)
 		m.excuse(x)
 	} else {
@@ -322,7 +322,7 @@ func (m *Machine) updateConsumer(g *group, x *consumer, client Client, req Consu
 
 // heartbeatResponse reconciles the member. The assignment is repeated until the member confirms it.
 func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat, r report) kmsg.Response {
-	if g.consumers.members[x.id] != x || x.epoch == epochAway { // by a later request of the same flush
+	if g.consumers.members[x.id] != x || x.epoch == epochStaticLeave { // by a later request of the same flush
 		return unknownConsumer(g.name, x.id).response()
 	}
 	released := !r.mayOwn(x.revoking)

@@ -65,7 +65,7 @@ func (c *simClient) stop(cleanly bool) {
 		case c.protocol != speaksKIP848:
 			c.send(&kmsg.LeaveGroupRequest{Group: "g", MemberID: c.id})
 		case c.instance != nil:
-			req.MemberEpoch = epochAway
+			req.MemberEpoch = epochStaticLeave
 			c.send(req)
 		default:
 			req.MemberEpoch = epochLeave
@@ -189,7 +189,7 @@ func (c *simClient) assign() (all []kmsg.SyncGroupRequestGroupAssignment) {
 		for index := int32(0); index < t.Partitions && len(subscribers) > 0; index++ {
 			to, owned := subscribers[int(index)%len(subscribers)], false
 			for i, s := range subscriptions {
-				owned = owned || i != to && slices.Contains(s.owned, place{t.Name, index})
+				owned = owned || i != to && slices.Contains(s.owned, topicPartition{t.Name, index})
 			}
 			if !owned {
 				shares[to] = append(shares[to], partitionID{t.ID, index})

@@ -33,7 +33,7 @@ func (m *Machine) retarget(g *group) {
 		}
 		x.target, review = target, always
 		c.changed(x, targetRecord)
-		if x.epoch == epochAway { // it uses nothing, so nobody has to wait for it
+		if x.epoch == epochStaticLeave { // it uses nothing, so nobody has to wait for it
 			kept, _ := x.assigned.split(target.has)
 			c.hold(x, kept, nil)
 		}

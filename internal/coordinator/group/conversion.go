@@ -180,7 +180,7 @@ func (m *Machine) electLeader(g *group) {
 }
 
 // identify leaves out topics that do not exist.
-func (t *Topics) identify(places []place) partitionSet {
+func (t *Topics) identify(places []topicPartition) partitionSet {
 	var list []partitionID
 	for _, p := range places {
 		if topic := t.byName[p.topic]; topic != nil {

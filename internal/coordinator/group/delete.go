@@ -68,12 +68,12 @@ func (m *Machine) bury(g *group, done func(err *kerr.Error)) {
 
 // places lists the partitions of a topic, or with "" of all topics, for which
 // the group has an offset or will have one.
-func (g *group) places(topic string) []place {
-	var all []place
+func (g *group) places(topic string) []topicPartition {
+	var all []topicPartition
 	for _, t := range g.listed(true) {
 		if topic == "" || t.Topic == topic {
 			for _, partition := range t.Partitions {
-				all = append(all, place{t.Topic, partition})
+				all = append(all, topicPartition{t.Topic, partition})
 			}
 		}
 	}
@@ -95,8 +95,8 @@ func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
 		m.reply(w, resp)
 		return
 	}
-	var places []place
-	seen := make(map[place]bool)
+	var places []topicPartition
+	seen := make(map[topicPartition]bool)
 	for _, t := range req.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = t.Topic
@@ -104,7 +104,7 @@ func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
 		for _, p := range t.Partitions {
 			one := kmsg.NewOffsetDeleteResponseTopicPartition()
 			one.Partition = p.Partition
-			at := place{t.Topic, p.Partition}
+			at := topicPartition{t.Topic, p.Partition}
 			switch {
 			case sealed:
 				one.ErrorCode = ErrSealed.Code

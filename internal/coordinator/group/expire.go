@@ -49,7 +49,7 @@ func (m *Machine) buryUnused(g *group) {
 }
 
 // expired lists the offsets whose time has passed, by topic and partition.
-func (m *Machine) expired(g *group, retention time.Duration) []place {
+func (m *Machine) expired(g *group, retention time.Duration) []topicPartition {
 	sighted := g.future
 	g.future = nil
 	since := func(o *offset) int64 { return o.at }
@@ -66,7 +66,7 @@ func (m *Machine) expired(g *group, retention time.Duration) []place {
 	if m.cfg.Reached != nil {
 		now = min(now, m.cfg.Reached().UnixMilli())
 	}
-	var gone []place
+	var gone []topicPartition
 	for _, t := range g.listed(false) {
 		if (g.state == stable || g.state == reconciling) && g.subscribed(t.Topic) {
 			continue
@@ -75,10 +75,10 @@ func (m *Machine) expired(g *group, retention time.Duration) []place {
 			o := g.offsets[t.Topic][partition]
 			switch {
 			case o.pending > 0 || len(o.undecided) > 0:
-			case m.sight(g, sighted, place{t.Topic, partition}, o, since(o), retention) && now > 0,
+			case m.sight(g, sighted, topicPartition{t.Topic, partition}, o, since(o), retention) && now > 0,
 				o.expires >= 0 && now >= o.expires,
 				o.expires < 0 && retention >= 0 && now-since(o) >= int64(retention/time.Millisecond):
-				gone = append(gone, place{t.Topic, partition})
+				gone = append(gone, topicPartition{t.Topic, partition})
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func (m *Machine) RemoveTopics(now time.Time, topics ...DeletedTopic) Effects {
 		if !named {
 			continue // most groups: their offsets need not be sorted
 		}
-		gone := slices.DeleteFunc(g.places(""), func(p place) bool {
+		gone := slices.DeleteFunc(g.places(""), func(p topicPartition) bool {
 			return !slices.ContainsFunc(deleted[p.topic], g.offsets[p.topic][p.partition].latest().isOf)
 		})
 		m.forget(g, gone, func(error) {})

@@ -12,7 +12,7 @@ type sighting struct {
 
 // sight records an offset in g.future if its retention begins in the future, or did at the last check. It
 // reports whether that was a whole retention ago, which is safe even if the present time is the wrong one.
-func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, begins int64, retention time.Duration) (expired bool) {
+func (m *Machine) sight(g *group, last map[topicPartition]sighting, p topicPartition, o *offset, begins int64, retention time.Duration) (expired bool) {
 	s, known := last[p]
 	if !known || s.committed != o.committed || s.changed != g.changed {
 		if begins <= m.now.UnixMilli() || o.postdated || m.cfg.Monotonic == nil {
@@ -26,7 +26,7 @@ func (m *Machine) sight(g *group, last map[place]sighting, p place, o *offset, b
 		}
 	}
 	if g.future == nil {
-		g.future = make(map[place]sighting)
+		g.future = make(map[topicPartition]sighting)
 	}
 	g.future[p] = s
 	age := m.cfg.Monotonic().Sub(s.at)

@@ -115,12 +115,12 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic, stable bool) []
 	if asked == nil {
 		asked = g.listed(false)
 	}
-	type topicPartition struct {
+	type requested struct {
 		topic     string
 		id        [16]byte
 		partition int32
 	}
-	seen := make(map[topicPartition]struct{})
+	seen := make(map[requested]struct{})
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, len(asked))
 	for i := range asked {
 		a, t := &asked[i], &out[i]
@@ -131,7 +131,7 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic, stable bool) []
 		t.Topic, t.TopicID = a.Topic, a.TopicID
 		t.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(a.Partitions))
 		for _, partition := range a.Partitions {
-			tp := topicPartition{a.Topic, a.TopicID, partition}
+			tp := requested{a.Topic, a.TopicID, partition}
 			if _, again := seen[tp]; !again {
 				seen[tp] = struct{}{}
 				t.Partitions = append(t.Partitions, have[partition].fetch(partition, a.TopicID, stable))

@@ -27,7 +27,7 @@ type group struct {
 	consumers *consumerGroup
 	share     *shareGroup // nil unless it is a share group, which has no offsets either
 	out       outbox
-	future    map[place]sighting // usually nil
+	future    map[topicPartition]sighting // usually nil
 
 	members map[string]*member
 	order   []*member          // by time of joining: what is done to all members is done in this order

@@ -78,7 +78,7 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 	}
 	claims := resp.InUse && req.Claim
 	var changes, claimed []offer
-	var removed []place
+	var removed []topicPartition
 	var err *kerr.Error
 	for i, o := range m.offers(g, req.OffsetCommitRequest) {
 		if t := m.topics.byName[o.topic]; t == nil || t.ID != o.topicID || o.partition < 0 || o.partition >= t.Partitions {
@@ -97,16 +97,16 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 		case old != nil && old.pending > 0: // what the log will have is not known yet
 			err = cmp.Or(err, kerr.UnstableOffsetCommit)
 		case claims && stored >= 0 && !own:
-			claimed = append(claimed, m.renewal(o.place, old))
+			claimed = append(claimed, m.renewal(o.topicPartition, old))
 			claimed[len(claimed)-1].origin = m.clientOrigin(o.topic)
 		case (moves || removes) && req.outdated(i, stored):
 			err = cmp.Or(err, kerr.UnstableOffsetCommit)
 		case removes:
-			removed = append(removed, o.place)
+			removed = append(removed, o.topicPartition)
 		case moves, stored >= 0 && o.offset == stored && (old.epoch < 0 || !own) && *o.metadata != *old.metadata:
 			changes = append(changes, o)
 		case stored >= 0 && m.renewalDue(old.at):
-			changes = append(changes, m.renewal(o.place, old))
+			changes = append(changes, m.renewal(o.topicPartition, old))
 		}
 	}
 	switch {
@@ -137,8 +137,8 @@ func (m *Machine) renewalDue(since int64) bool {
 	return m.cfg.OffsetsRetention >= 0 && m.now.UnixMilli()-since >= m.cfg.OffsetsRetention.Milliseconds()/renewals
 }
 
-func (m *Machine) renewal(p place, old *offset) offer {
-	o := offer{place: p, committed: old.committed}
+func (m *Machine) renewal(p topicPartition, old *offset) offer {
+	o := offer{topicPartition: p, committed: old.committed}
 	o.at, o.postdated = m.now.UnixMilli(), false
 	return o
 }
@@ -156,7 +156,7 @@ func (m *Machine) renewUnfollowed(g *group) {
 		}
 		for partition, o := range partitions {
 			if o.known && o.pending == 0 && len(o.undecided) == 0 && o.expires < 0 && m.renewalDue(o.at) {
-				due = append(due, m.renewal(place{topic, partition}, o))
+				due = append(due, m.renewal(topicPartition{topic, partition}, o))
 			}
 		}
 	}

@@ -88,8 +88,8 @@ func (g *group) drop(topic string, partition int32) {
 	}
 }
 
-// place names a partition.
-type place struct {
+// topicPartition names a partition.
+type topicPartition struct {
 	topic     string
 	partition int32
 }
@@ -101,7 +101,7 @@ const maxTombstones = 1000
 // forget writes tombstones for offsets that the group has or will have: those
 // on their way too, for they come before in the log. done is called once, when
 // the outcome of all is known, with the first error.
-func (m *Machine) forget(g *group, places []place, done func(err error)) {
+func (m *Machine) forget(g *group, places []topicPartition, done func(err error)) {
 	if len(places) == 0 {
 		done(nil)
 		return

@@ -34,7 +34,7 @@ type undecided struct {
 // heldOffset is where a producer has an undecided offset.
 type heldOffset struct {
 	group *group
-	place
+	topicPartition
 	slot *offset
 }
 
@@ -78,7 +78,7 @@ func (m *Machine) LoadUndecided(rec Record, producer int64) error {
 		return err
 	}
 	g := m.loaded(name)
-	m.holdOffset(producer, heldOffset{g, place{topic, partition}, g.slot(topic, partition)}, c)
+	m.holdOffset(producer, heldOffset{g, topicPartition{topic, partition}, g.slot(topic, partition)}, c)
 	return nil
 }
 
