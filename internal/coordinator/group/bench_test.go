@@ -25,7 +25,7 @@ func filled(b *testing.B, groups, members int) (*Machine, time.Time) {
 		m.Tick(now)
 	}
 	for _, g := range m.groups {
-		assign(m, now, g)
+		assign(m, now, g.asClassic())
 	}
 	return m, now
 }
@@ -43,7 +43,7 @@ func benchJoin(group, id string) *kmsg.JoinGroupRequest {
 }
 
 // assign lets all members of a group sync, and stores it.
-func assign(m *Machine, now time.Time, g *group) {
+func assign(m *Machine, now time.Time, g *classicGroup) {
 	var writes []*Write
 	for _, x := range g.order {
 		req := kmsg.NewPtrSyncGroupRequest()
@@ -67,7 +67,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 	for _, members := range []int{1, 1000} {
 		b.Run(fmt.Sprintf("members=%d", members), func(b *testing.B) {
 			m, now := filled(b, 1, members)
-			g := m.groups["g0"]
+			g := m.groups["g0"].asClassic()
 			reqs := make([]*kmsg.HeartbeatRequest, members)
 			for i, x := range g.order {
 				reqs[i] = kmsg.NewPtrHeartbeatRequest()
@@ -90,7 +90,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 
 func BenchmarkCommit100(b *testing.B) {
 	m, now := filled(b, 1, 1)
-	g := m.groups["g0"]
+	g := m.groups["g0"].asClassic()
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = 8, "g0", g.leader.id, g.generation
 	for i := range 10 {
@@ -114,7 +114,7 @@ func BenchmarkCommit100(b *testing.B) {
 
 func BenchmarkFetchAll(b *testing.B) {
 	m, now := filled(b, 1, 1)
-	g := m.groups["g0"]
+	g := m.groups["g0"].asClassic()
 	for i := range 100 {
 		o := g.slot(fmt.Sprintf("topic-%d", i/10), int32(i%10))
 		o.known, o.metadata = true, noMetadata
@@ -132,7 +132,7 @@ func BenchmarkRebalance(b *testing.B) {
 	for _, members := range []int{10, 1000} {
 		b.Run(fmt.Sprintf("members=%d", members), func(b *testing.B) {
 			m, now := filled(b, 1, members)
-			g := m.groups["g0"]
+			g := m.groups["g0"].asClassic()
 			b.ReportAllocs()
 			for b.Loop() {
 				for _, x := range g.order {
@@ -149,16 +149,17 @@ func BenchmarkRebalance(b *testing.B) {
 // members that all send heartbeats.
 func BenchmarkTick(b *testing.B) {
 	m, now := filled(b, 1000, 10)
-	var members []*member
+	var members []*classicMember
 	for _, g := range m.sorted() {
-		members = append(members, g.order...)
+		members = append(members, g.asClassic().order...)
 	}
 	i := 0
 	b.ReportAllocs()
 	for b.Loop() {
 		now = now.Add(100 * time.Microsecond) // 10,000 heartbeats a second: each member's every second
 		m.begin(now)
-		m.touch(members[i%len(members)])
+		x := members[i%len(members)]
+		x.session.renew(m, x.sessionTimeout)
 		if !m.Next().After(now) {
 			if fx := m.Tick(now); len(fx.Replies) > 0 {
 				b.Fatal("a member is gone")
@@ -171,7 +172,7 @@ func BenchmarkTick(b *testing.B) {
 // BenchmarkLoad reads a generation of 100 members.
 func BenchmarkLoad(b *testing.B) {
 	m, _ := filled(b, 1, 100)
-	r := Record{groupKey("g0"), m.groups["g0"].record(assigned)}
+	r := Record{groupKey("g0"), m.groups["g0"].asClassic().encodeGeneration((*classicMember).assignmentOrEmpty)}
 	again := New(m.cfg)
 	b.ReportAllocs()
 	b.SetBytes(int64(len(r.Value)))

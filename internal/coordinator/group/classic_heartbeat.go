@@ -6,46 +6,45 @@ import (
 )
 
 // Heartbeat, versions 0-4
-//
-// Its answer is how a member learns that it has to join a rebalance.
 
-func (m *Machine) heartbeat(w waiter, req *kmsg.HeartbeatRequest) {
-	// Response and effects in one allocation: most of what a coordinator does
-	// is this.
-	x := &struct {
-		resp kmsg.HeartbeatResponse
-		one  [1]Reply
-	}{}
-	x.resp.Version = w.version
-	x.resp.ErrorCode = code(m.beat(req))
-	x.one[0] = Reply{w.ref, &x.resp}
-	if len(m.fx.Replies) == 0 {
-		m.fx.Replies = x.one[:]
-	} else {
-		m.fx.Replies = append(m.fx.Replies, x.one[0])
-	}
-}
-
-func (m *Machine) beat(req *kmsg.HeartbeatRequest) *kerr.Error {
-	if req.Group == "" {
-		return kerr.InvalidGroupID
-	}
-	g := m.groups[req.Group]
-	if g == nil {
-		return kerr.UnknownMemberID
-	}
-	if g.state == dead {
-		return kerr.CoordinatorNotAvailable
-	}
-	if err := g.validate(req.MemberID, req.InstanceID); err != nil {
+// heartbeat renews the sender's session, and returns the response's error. From REBALANCE_IN_PROGRESS
+// a member learns that it must join again.
+func (g *classicGroup) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
+	x, err := g.findInGeneration(req.MemberID, req.InstanceID, req.Generation)
+	if err != nil {
 		return err
 	}
-	if req.Generation != g.generation {
-		return kerr.IllegalGeneration
-	}
-	m.touch(g.members[req.MemberID])
+	g.renewSession(x)
 	if g.state == preparing {
 		return kerr.RebalanceInProgress
 	}
 	return nil
+}
+
+// findInGeneration is find for a request that is valid only in the present generation.
+func (g *classicGroup) findInGeneration(id string, instance *string, generation int32) (*classicMember, *kerr.Error) {
+	x, err := g.find(id, instance)
+	switch {
+	case g.state == dead:
+		return nil, kerr.CoordinatorNotAvailable
+	case err != nil:
+		return nil, err
+	case generation != g.generation:
+		return nil, kerr.IllegalGeneration
+	}
+	return x, nil
+}
+
+// respondToHeartbeat is Machine.reply with one allocation for the response and the list of replies,
+// because heartbeats are most of a coordinator's work.
+func (r classicRequests) respondToHeartbeat(w waiter, err *kerr.Error) {
+	both := new(struct {
+		resp    kmsg.HeartbeatResponse
+		replies [1]Reply
+	})
+	both.resp.ErrorCode = code(err)
+	if len(r.m.fx.Replies) == 0 {
+		r.m.fx.Replies = both.replies[:0]
+	}
+	r.m.reply(w, &both.resp)
 }

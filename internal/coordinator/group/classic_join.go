@@ -1,8 +1,8 @@
 package group
 
 import (
-	"math"
-	"strings"
+	"bytes"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,201 +12,256 @@ import (
 // JoinGroup
 //
 //	0    the rebalance timeout is the session timeout
-//	4    a new member is first told its id, and joins with it (KIP-394)
+//	4    a new member first gets its id, and joins with it (KIP-394)
 //	5    static members (KIP-345)
-//	9    a static leader may be told to skip the assignment (KIP-814)
+//	9    a static leader may have to skip the assignment (KIP-814)
 
-const (
-	// freshTimeout is how long a new member may wait in a JoinGroup: its client
-	// can't be heard meanwhile, and may have given up and come anew.
-	freshTimeout = 5 * time.Minute
+// newMemberTimeout is how long a new member may wait in its JoinGroup. Its client sends nothing
+// meanwhile, and may have given up and joined again under another id.
+const newMemberTimeout = 5 * time.Minute
 
-	// maxName bounds group, member, instance and protocol names: the records
-	// and the older versions give their length 16 bits.
-	maxName = math.MaxInt16 - 256
+// joinRequest is a JoinGroup of any version. Its protocols are copies, which a member may keep.
+type joinRequest struct {
+	call
+	group        string
+	memberID     string // "" from a new member
+	instance     *string
+	protocolType string
+	protocols    []protocol // each name once
 
-	// maxIDPrefix bounds what of a client id or instance id goes into a member id.
-	maxIDPrefix = 255
-)
+	sessionTimeout, rebalanceTimeout time.Duration
 
-func (m *Machine) joinGroup(w waiter, c Client, req *kmsg.JoinGroupRequest) {
-	if err := m.checkJoin(c, req); err != nil {
-		m.refuseJoin(w, err, req.MemberID)
-		return
-	}
-	g := m.groups[req.Group]
-	if g == nil {
-		if req.MemberID != "" {
-			m.refuseJoin(w, kerr.UnknownMemberID, req.MemberID)
-			return
-		}
-		g = m.open(req.Group)
-		defer m.closeUnused(g)
-	}
-	ps := protocolsOf(req)
-	switch {
-	case g.state == dead:
-		m.refuseJoin(w, kerr.CoordinatorNotAvailable, req.MemberID)
-	case !m.hasRoom(g, req.MemberID):
-		m.turnAway(g, req.MemberID)
-		m.refuseJoin(w, kerr.GroupMaxSizeReached, "")
-	case !g.supports(req.ProtocolType, ps):
-		m.refuseJoin(w, kerr.InconsistentGroupProtocol, req.MemberID)
-	case req.MemberID == "":
-		m.joinNew(g, w, c, req, ps)
-	default:
-		m.rejoin(g, w, c, req, ps)
-	}
+	size int64 // estimated memory of the member
 }
 
-func (m *Machine) refuseJoin(w waiter, err *kerr.Error, id string) {
-	m.fx.Replies = append(m.fx.Replies, joinError(err, id).reply(w))
-}
-
-// checkJoin checks what does not depend on the group.
-func (m *Machine) checkJoin(c Client, req *kmsg.JoinGroupRequest) *kerr.Error {
-	session := millis(req.SessionTimeoutMillis)
-	switch {
-	case req.Group == "" || len(req.Group) > maxName:
-		return kerr.InvalidGroupID
-	case session < m.cfg.MinSessionTimeout || session > m.cfg.MaxSessionTimeout:
-		return kerr.InvalidSessionTimeout
-	case len(req.ProtocolType) > maxName || len(c.ID) > maxName || len(c.Host) > maxName ||
-		req.InstanceID != nil && len(*req.InstanceID) > maxName:
-		return kerr.InvalidRequest
+func newJoinRequest(c call, req *kmsg.JoinGroupRequest) *joinRequest {
+	j := &joinRequest{
+		call:             c,
+		group:            req.Group,
+		memberID:         req.MemberID,
+		instance:         req.InstanceID,
+		protocolType:     req.ProtocolType,
+		protocols:        make([]protocol, 0, len(req.Protocols)),
+		sessionTimeout:   millis(req.SessionTimeoutMillis),
+		rebalanceTimeout: millis(req.RebalanceTimeoutMillis),
+		size:             memberSize(c.client, orEmpty(req.InstanceID), nil),
 	}
+	if req.Version == 0 {
+		j.rebalanceTimeout = j.sessionTimeout
+	}
+	seen := make(map[string]bool, len(req.Protocols))
 	for _, p := range req.Protocols {
-		if len(p.Name) > maxName {
-			return kerr.InvalidRequest
+		j.size += int64(protocolBytes + len(p.Name) + len(p.Metadata))
+		if !seen[p.Name] {
+			seen[p.Name] = true
+			j.protocols = append(j.protocols, protocol{name: p.Name, metadata: bytes.Clone(p.Metadata)})
 		}
+	}
+	return j
+}
+
+// admit returns an error if the budget has no room for the bytes that the request adds to its group.
+func (j *joinRequest) admit(m *Machine, growth int64) *kerr.Error {
+	if m.admitMembers(j.creator, j.group, growth) != nil {
+		return kerr.GroupMaxSizeReached
 	}
 	return nil
 }
 
-// hasRoom says whether the group takes another member. During a rebalance those
-// count that have joined: the last to come of an oversized group stay outside.
-func (m *Machine) hasRoom(g *group, id string) bool {
+// check validates what does not depend on the group.
+func (j *joinRequest) check(cfg *Config) *kerr.Error {
+	longest := max(len(j.protocolType), len(j.client.ID), len(j.client.Host), len(orEmpty(j.instance)))
+	for _, p := range j.protocols {
+		longest = max(longest, len(p.name))
+	}
+	switch {
+	case j.group == "" || len(j.group) > maxName:
+		return kerr.InvalidGroupID
+	case j.sessionTimeout < cfg.MinSessionTimeout || j.sessionTimeout > cfg.MaxSessionTimeout:
+		return kerr.InvalidSessionTimeout
+	case longest > maxName:
+		return kerr.InvalidRequest
+	}
+	return nil
+}
+
+// namesProtocol reports whether the request has a protocol type and at least one protocol.
+func (j *joinRequest) namesProtocol() bool { return j.protocolType != "" && len(j.protocols) > 0 }
+
+// joinError returns a JoinGroup response without a generation.
+func joinError(err *kerr.Error, memberID string) *kmsg.JoinGroupResponse {
+	return &kmsg.JoinGroupResponse{ErrorCode: err.Code, Generation: -1, MemberID: memberID}
+}
+
+// join serves a JoinGroup. If it returns an error, the caller responds with that.
+func (g *classicGroup) join(j *joinRequest) *kerr.Error {
+	growth := j.size
+	previous := g.members[j.memberID]
+	if j.instance != nil {
+		previous = g.static[*j.instance]
+	}
+	if previous != nil { // it keeps its assignment, and replaces the rest
+		growth -= previous.counted - int64(len(previous.assignment))
+	}
+	if err := j.admit(g.m, growth); err != nil {
+		return err
+	}
+	if err := j.check(&g.m.cfg); err != nil {
+		return err
+	}
+	return g.acceptJoin(j)
+}
+
+// acceptJoin is join for a valid request that the budget has room for.
+func (g *classicGroup) acceptJoin(j *joinRequest) *kerr.Error {
+	switch {
+	case g.state == dead:
+		return kerr.CoordinatorNotAvailable
+	case !g.hasRoomFor(j.memberID):
+		g.evict(j.memberID)
+		g.m.reply(j.waiter, joinError(kerr.GroupMaxSizeReached, "")) // without the id, which is void now
+		return nil
+	case !g.supportsProtocols(j):
+		return kerr.InconsistentGroupProtocol
+	case j.memberID == "":
+		g.joinWithoutID(j)
+		return nil
+	}
+	return g.joinWithID(j)
+}
+
+// hasRoomFor reports whether a member may join without exceeding Config.MaxSize. During the join phase only
+// those count that have joined, so the last members of an oversized group to join stay outside.
+func (g *classicGroup) hasRoomFor(id string) bool {
 	x := g.members[id]
 	switch g.state {
 	case preparing:
-		return x != nil && x.joining() || g.joining < m.cfg.MaxSize
+		return x != nil && x.joining() || g.joining < g.m.cfg.MaxSize
 	case completing, stable:
-		return x != nil || len(g.order) < m.cfg.MaxSize
+		return x != nil || len(g.order) < g.m.cfg.MaxSize
 	}
 	return true
 }
 
-// turnAway removes a member, or an id, for which there is no room.
-func (m *Machine) turnAway(g *group, id string) {
-	if g.members[id] == nil && g.pending[id] == nil {
+// evict removes the member or pending id for which the group has no room, if it has either.
+func (g *classicGroup) evict(id string) {
+	if g.members[id] == nil && g.pendingIDs[id] == nil {
 		return
 	}
-	m.forgetPending(g, id)
-	m.remove(g, func(x *member) bool { return x.id == id })
-	m.completeIfJoined(g)
+	g.forgetPendingID(id)
+	g.removeWhere(func(x *classicMember) bool { return x.id == id })
+	g.endJoinPhaseIfComplete()
 }
 
-// joinNew takes in a member that has no id yet.
-func (m *Machine) joinNew(g *group, w waiter, c Client, req *kmsg.JoinGroupRequest, ps []protocol) {
-	if req.InstanceID != nil {
-		id := m.newID(*req.InstanceID)
-		if old := g.static[*req.InstanceID]; old != nil {
-			m.replaceStatic(g, old, id, w, c, req, ps)
-		} else {
-			m.admit(g, id, w, c, req, ps)
-		}
-		return
+// supportsProtocols reports whether the request has the members' protocol type, and a protocol that all of them offer.
+func (g *classicGroup) supportsProtocols(j *joinRequest) bool {
+	if g.state == empty {
+		return j.namesProtocol()
 	}
-	id := m.newID(c.ID)
-	if w.version < 4 {
-		m.admit(g, id, w, c, req, ps)
-		return
-	}
-	m.requireID(g, w, id, req)
+	return j.protocolType == g.protocolType && slices.ContainsFunc(j.protocols, g.offeredByAll)
 }
 
-// requireID tells a new member the id to join with (KIP-394).
-func (m *Machine) requireID(g *group, w waiter, id string, req *kmsg.JoinGroupRequest) {
-	t := &timer{}
-	t.fire = func() { m.expirePending(g, id) }
-	m.timers.set(t, m.now.Add(millis(req.SessionTimeoutMillis)))
-	g.pending[id] = t
+// joinWithoutID serves a new client. A static one replaces the member with its instance id, if there is one.
+func (g *classicGroup) joinWithoutID(j *joinRequest) {
+	switch {
+	case j.instance != nil && g.static[*j.instance] != nil:
+		g.replaceStatic(g.static[*j.instance], j)
+	case j.instance != nil:
+		g.addNewMember(g.m.newMemberID(*j.instance), j)
+	case j.version >= 4:
+		g.requireMemberID(j)
+	default:
+		g.addNewMember(g.m.newMemberID(j.client.ID), j)
+	}
+}
+
+// requireMemberID responds with a new member id, with which the client must join within its session timeout (KIP-394).
+func (g *group) requireMemberID(j *joinRequest) {
+	id := g.m.newMemberID(j.client.ID)
+	expiry := &timer{fire: func() { g.pendingIDTimedOut(id) }}
+	g.m.timers.set(expiry, g.m.now.Add(j.sessionTimeout))
+	g.pendingIDs[id] = expiry
 	g.memory.addMembers(pendingBytes)
-	m.refuseJoin(w, kerr.MemberIDRequired, id)
+	g.m.reply(j.waiter, joinError(kerr.MemberIDRequired, id))
 }
 
-// newID makes a member id, which is text whatever the client calls itself: nodes tell
-// each other of members in JSON.
-func (m *Machine) newID(prefix string) string {
-	return m.cfg.NewMemberID(strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], ""))
-}
-
-// rejoin takes in a member that has an id.
-func (m *Machine) rejoin(g *group, w waiter, c Client, req *kmsg.JoinGroupRequest, ps []protocol) {
-	if g.pending[req.MemberID] != nil && req.InstanceID == nil {
-		m.forgetPending(g, req.MemberID)
-		m.admit(g, req.MemberID, w, c, req, ps)
-		return
+// pendingIDTimedOut forgets a member id whose client has not joined with it. A join phase then no longer waits for it.
+func (g *group) pendingIDTimedOut(id string) {
+	g.forgetPendingID(id)
+	if classic, ok := g.membership.(*classicGroup); ok { // the group may have been converted meanwhile
+		classic.endJoinPhaseIfComplete()
 	}
-	if err := g.validate(req.MemberID, req.InstanceID); err != nil {
-		m.refuseJoin(w, err, req.MemberID)
-		return
+	g.closeIfUnused()
+}
+
+// joinWithID serves a member, or a client with a pending id. If it returns an error, the caller responds with that.
+func (g *classicGroup) joinWithID(j *joinRequest) *kerr.Error {
+	if g.pendingIDs[j.memberID] != nil && j.instance == nil {
+		g.forgetPendingID(j.memberID)
+		g.addNewMember(j.memberID, j)
+		return nil
 	}
-	x := g.members[req.MemberID]
-	// In a generation that the member knows nothing new about, it is told that
-	// generation again: its answer may have been lost. A leader that joins
-	// again in a stable group wants a rebalance, for topics may have changed.
-	settled := g.state == completing || g.state == stable && x != g.leader
-	if settled && x.offers(ps) {
-		m.touch(x)
-		m.fx.Replies = append(m.fx.Replies, g.answer(x).reply(w))
-		return
+	x, err := g.find(j.memberID, j.instance)
+	if err != nil {
+		return err
 	}
-	m.update(g, x, req, ps)
-	m.park(g, x, w)
-	m.rebalance(g)
+	// A member that repeats its request may have lost the response, and gets it again. But the
+	// leader of a stable group joins to start a rebalance, because topics may have changed.
+	mayRepeat := g.state == completing || g.state == stable && x != g.leader
+	if mayRepeat && x.offersExactly(j.protocols) {
+		g.renewSession(x)
+		g.m.reply(j.waiter, g.joinResponse(x))
+		return nil
+	}
+	g.updateMember(x, j)
+	g.parkJoin(x, j.waiter)
+	g.rebalance()
+	return nil
 }
 
-// admit adds a new member, which leads to a rebalance.
-func (m *Machine) admit(g *group, id string, w waiter, c Client, req *kmsg.JoinGroupRequest, ps []protocol) {
-	x := m.newMember(g, id, req.InstanceID, c)
-	x.fresh = true
-	x.rebalanceTimeout, x.sessionTimeout, x.protocols = rebalanceTimeoutOf(req), millis(req.SessionTimeoutMillis), ps
-	g.newcomers = true
-	g.add(x, req.ProtocolType)
-	m.park(g, x, w)
-	m.timers.set(&x.session, m.now.Add(freshTimeout))
-	m.rebalance(g)
+// addNewMember adds the sender of a JoinGroup, parks its request and rebalances.
+func (g *classicGroup) addNewMember(id string, j *joinRequest) {
+	x := &classicMember{
+		id:               id,
+		instance:         j.instance,
+		client:           j.client,
+		rebalanceTimeout: j.rebalanceTimeout,
+		sessionTimeout:   j.sessionTimeout,
+		protocols:        j.protocols,
+		isNew:            true,
+	}
+	g.add(x, j.protocolType)
+	g.initial.newcomers = true
+	g.parkJoin(x, j.waiter)
+	x.session.renew(g.m, newMemberTimeout)
+	g.rebalance()
 }
 
-func (m *Machine) newMember(g *group, id string, instance *string, c Client) *member {
-	x := &member{id: id, instance: instance, client: c}
-	x.session.fire = func() { m.expireMember(g, x) }
-	return x
-}
-
-// update replaces what a member offers.
-func (m *Machine) update(g *group, x *member, req *kmsg.JoinGroupRequest, ps []protocol) {
-	g.vote(x, -1)
-	x.protocols = ps
-	g.vote(x, +1)
+// updateMember replaces a member's protocols and timeouts with those of its JoinGroup.
+func (g *classicGroup) updateMember(x *classicMember, j *joinRequest) {
+	g.addVotes(x, -1)
+	x.protocols = j.protocols
+	g.addVotes(x, +1)
+	x.rebalanceTimeout = j.rebalanceTimeout
+	x.sessionTimeout = j.sessionTimeout
 	g.countMember(x)
-	x.rebalanceTimeout, x.sessionTimeout = rebalanceTimeoutOf(req), millis(req.SessionTimeoutMillis)
 }
 
-// park keeps a JoinGroup until the rebalance, or the write, is over.
-func (m *Machine) park(g *group, x *member, w waiter) {
-	if !x.joining() {
-		g.joining++
+// joinResponse describes the present generation to one of its members. Only the leader gets the list of members.
+func (g *classicGroup) joinResponse(x *classicMember) *kmsg.JoinGroupResponse {
+	resp := &kmsg.JoinGroupResponse{
+		Generation:   g.generation,
+		ProtocolType: orNull(g.protocolType),
+		Protocol:     g.protocol,
+		LeaderID:     g.leader.id,
+		MemberID:     x.id,
 	}
-	m.hold(&x.joins, w, joinError(kerr.RebalanceInProgress, x.id).reply)
-}
-
-func rebalanceTimeoutOf(req *kmsg.JoinGroupRequest) time.Duration {
-	if req.Version == 0 {
-		return millis(req.SessionTimeoutMillis)
+	if x != g.leader {
+		return resp
 	}
-	return millis(req.RebalanceTimeoutMillis)
+	resp.Members = make([]kmsg.JoinGroupResponseMember, len(g.order))
+	for i, member := range g.order {
+		resp.Members[i] = kmsg.JoinGroupResponseMember{MemberID: member.id, InstanceID: member.instance, ProtocolMetadata: member.metadata(*g.protocol)}
+	}
+	return resp
 }
-
-func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

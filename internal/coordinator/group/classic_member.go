@@ -9,21 +9,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// waiter is a request that was not answered yet.
-type waiter struct {
-	ref     any
-	version int16
-}
+// maxParked bounds a member's parked JoinGroups, and its parked SyncGroups.
+const maxParked = 4
 
-// protocol is a way to assign partitions that a member offers, with what it
-// tells the leader for that: for a consumer its subscription.
+// protocol is a way to assign partitions that a member offers. For a consumer, the metadata is its subscription.
 type protocol struct {
 	name     string
 	metadata []byte
 }
 
-// member is a member of a group.
-type member struct {
+// classicMember is a member of a classic group.
+type classicMember struct {
 	id       string
 	instance *string // the group instance id; nil for a dynamic member
 	client   Client
@@ -33,41 +29,28 @@ type member struct {
 	protocols  []protocol // in the order of its preference, each name once
 	assignment []byte     // in the present generation
 
-	// fresh: it has not been in a generation yet. Its client may have given up
-	// without a trace, so waiting does not keep it alive.
-	fresh    bool
-	unheard  bool // it is in the log, and this machine has not heard it yet
+	isNew    bool // it has not been in a generation yet
 	unsynced bool // it has not sent the SyncGroup of this generation
 
 	// joins and syncs are its parked requests. There is more than one only if
-	// its client has sent the same again: the last maxParked get the same answer.
+	// its client has sent the same again. All get the same response.
 	joins, syncs []waiter
 
-	session timer
+	session sessionTimer
 	counted int64 // bytes in the group's footprint
 }
 
-// maxParked bounds a member's joins, and its syncs.
-const maxParked = 4
+// joining reports whether the member has a parked JoinGroup.
+func (x *classicMember) joining() bool { return len(x.joins) > 0 }
 
-// hold adds a request to a member's joins or syncs. If those are too many, the oldest gets the refusal.
-func (m *Machine) hold(parked *[]waiter, w waiter, refusal func(waiter) Reply) {
-	if len(*parked) == maxParked {
-		m.fx.Replies = append(m.fx.Replies, refusal((*parked)[0]))
-		*parked = slices.Delete(*parked, 0, 1)
-	}
-	*parked = append(*parked, w)
-	m.fx.Parked = append(m.fx.Parked, w.ref)
+// exemptFromHeartbeats reports whether the member waits for a response, and so cannot send heartbeats.
+// A new member is never exempt, because its client may have given up without leaving.
+func (x *classicMember) exemptFromHeartbeats() bool {
+	return !x.isNew && (len(x.joins) > 0 || len(x.syncs) > 0)
 }
 
-func (x *member) joining() bool { return len(x.joins) > 0 }
-
-// waits says whether the member is waiting for us, so that it can't be expected
-// to send a heartbeat.
-func (x *member) waits() bool { return !x.fresh && (len(x.joins) > 0 || len(x.syncs) > 0) }
-
-// metadata is what the member offers for a protocol; nil if it does not.
-func (x *member) metadata(name string) []byte {
+// metadata returns what the member offers for a protocol, or nil if it does not offer that.
+func (x *classicMember) metadata(name string) []byte {
 	for _, p := range x.protocols {
 		if p.name == name {
 			return p.metadata
@@ -76,67 +59,84 @@ func (x *member) metadata(name string) []byte {
 	return nil
 }
 
-// offers says whether the member offered just these protocols.
-func (x *member) offers(ps []protocol) bool {
-	if len(x.protocols) != len(ps) {
-		return false
+// offersExactly reports whether the member's protocols are these, with the same order and metadata.
+func (x *classicMember) offersExactly(protocols []protocol) bool {
+	return slices.EqualFunc(x.protocols, protocols, func(a, b protocol) bool {
+		return a.name == b.name && bytes.Equal(a.metadata, b.metadata)
+	})
+}
+
+// assignmentOrEmpty never returns nil, because Kafka's messages do not allow a null assignment.
+func (x *classicMember) assignmentOrEmpty() []byte {
+	if x.assignment == nil {
+		return []byte{}
 	}
-	for i, p := range x.protocols {
-		if p.name != ps[i].name || !bytes.Equal(p.metadata, ps[i].metadata) {
-			return false
-		}
+	return x.assignment
+}
+
+// size estimates the member's memory.
+func (x *classicMember) size() int64 {
+	return memberSize(x.client, orEmpty(x.instance), x.protocols) + int64(len(x.assignment))
+}
+
+// renewSession restarts a member's session.
+func (g *classicGroup) renewSession(x *classicMember) { x.session.renew(g.m, x.sessionTimeout) }
+
+// sessionTimedOut removes a silent member, unless it waits for a response.
+func (g *classicGroup) sessionTimedOut(x *classicMember) {
+	if x.exemptFromHeartbeats() {
+		g.renewSession(x)
+		return
 	}
-	return true
+	g.m.stats.ExpiredMembers++
+	g.removeWhere(func(other *classicMember) bool { return other == x })
+	g.rebalance()
 }
 
-// protocolsOf copies the protocols out of a request.
-func protocolsOf(req *kmsg.JoinGroupRequest) []protocol {
-	ps := make([]protocol, 0, len(req.Protocols))
-	seen := make(map[string]struct{}, len(req.Protocols))
-	for _, p := range req.Protocols {
-		if _, twice := seen[p.Name]; twice {
-			continue
-		}
-		seen[p.Name] = struct{}{}
-		ps = append(ps, protocol{p.Name, bytes.Clone(p.Metadata)})
+// parkJoin keeps a JoinGroup until the join phase, or the write of a static member's new id, is over.
+func (g *classicGroup) parkJoin(x *classicMember, w waiter) {
+	if !x.joining() {
+		g.joining++
 	}
-	return ps
+	x.joins = g.park(x.joins, w, joinError(kerr.RebalanceInProgress, x.id))
 }
 
-// joined is the answer to a JoinGroup.
-type joined struct {
-	err        *kerr.Error
-	generation int32
-	kind, name *string // protocol type and protocol
-	leader     string
-	member     string
-	members    []kmsg.JoinGroupResponseMember // for the leader
-	skip       bool                           // KIP-814: the leader must not assign
+// parkSync keeps a SyncGroup until the leader's assignment is stored.
+func (g *classicGroup) parkSync(x *classicMember, w waiter) {
+	x.syncs = g.park(x.syncs, w, syncError(kerr.RebalanceInProgress))
 }
 
-// joinError is an answer without a generation.
-func joinError(err *kerr.Error, member string) joined {
-	return joined{err: err, generation: -1, member: member}
+// park appends a request to a list of parked ones. If the list is full, the oldest gets the refusal.
+func (g *classicGroup) park(parked []waiter, w waiter, refusal kmsg.Response) []waiter {
+	if len(parked) == maxParked {
+		g.m.reply(parked[0], refusal)
+		parked = slices.Delete(parked, 0, 1)
+	}
+	g.m.fx.Parked = append(g.m.fx.Parked, w.ref)
+	return append(parked, w)
 }
 
-func (j joined) reply(w waiter) Reply {
-	resp := kmsg.NewPtrJoinGroupResponse()
-	resp.Version, resp.ErrorCode = w.version, code(j.err)
-	resp.Generation, resp.ProtocolType, resp.Protocol = j.generation, j.kind, j.name
-	resp.LeaderID, resp.MemberID, resp.Members, resp.SkipAssignment = j.leader, j.member, j.members, j.skip
-	return Reply{w.ref, resp}
+// respondToJoins sends a copy of resp to each parked JoinGroup of a member. If there was one, its session restarts.
+func (g *classicGroup) respondToJoins(x *classicMember, resp *kmsg.JoinGroupResponse) {
+	if !x.joining() {
+		return
+	}
+	for _, w := range x.joins {
+		g.m.reply(w, new(*resp))
+	}
+	x.joins = nil
+	g.joining--
+	g.renewSession(x)
 }
 
-// synced is the answer to a SyncGroup.
-type synced struct {
-	err        *kerr.Error
-	kind, name *string
-	assignment []byte
-}
-
-func (s synced) reply(w waiter) Reply {
-	resp := kmsg.NewPtrSyncGroupResponse()
-	resp.Version, resp.ErrorCode = w.version, code(s.err)
-	resp.ProtocolType, resp.Protocol, resp.MemberAssignment = s.kind, s.name, s.assignment
-	return Reply{w.ref, resp}
+// respondToSyncs sends a copy of resp to each parked SyncGroup of a member. If there was one, its session restarts.
+func (g *classicGroup) respondToSyncs(x *classicMember, resp *kmsg.SyncGroupResponse) {
+	if len(x.syncs) == 0 {
+		return
+	}
+	for _, w := range x.syncs {
+		g.m.reply(w, new(*resp))
+	}
+	x.syncs = nil
+	g.renewSession(x)
 }

@@ -1,231 +1,202 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A rebalance has two phases. While it is prepared, members join; it is complete
-// when all have, or when the rebalance timeout has passed: the others are then
-// removed. Now the generation's members and protocol are known and all are
-// answered. Then each one's SyncGroup must come within the rebalance timeout,
-// and the leader's brings the assignment (classic_sync.go).
+// A rebalance has two phases. The join phase (state preparing) ends when all members have joined, or at
+// the rebalance timeout, which removes the others. The next generation then has its members and its
+// protocol. In the sync phase each member's SyncGroup must come within the rebalance timeout, and the
+// leader's brings the assignment (classic_sync.go).
 
-// joinRetry is the least time after which a rebalance that nobody has joined is
-// looked at again.
+// joinRetry is the least time by which a join phase is extended if nobody has joined.
 const joinRetry = time.Second
 
-// rebalance begins a rebalance. If one is being prepared already, somebody has
-// joined or gone, which may complete it.
-func (m *Machine) rebalance(g *group) {
+// initialDelay lets the first rebalance of an empty group wait for more members.
+type initialDelay struct {
+	applies   bool          // the group was empty when the last rebalance began
+	newcomers bool          // a member was added during the present delay
+	present   time.Duration // the length of that delay
+	remaining time.Duration // of the rebalance timeout, after it
+}
+
+// enterNow changes the group's state, and notes the time of that.
+func (g *classicGroup) enterNow(s state) {
+	g.enter(s)
+	g.changed = g.m.now.UnixMilli()
+	g.storingAssignment = false
+}
+
+// rebalance follows a change of the members. It starts a join phase, or ends the running one if it is complete now.
+func (g *classicGroup) rebalance() {
 	if g.state == preparing {
-		m.completeIfJoined(g)
+		g.endJoinPhaseIfComplete()
 	} else {
-		m.prepare(g)
+		g.startJoinPhase()
 	}
 }
 
-// prepare begins a rebalance in any state but preparing and dead.
-func (m *Machine) prepare(g *group) {
+// enforceMaxSize rebalances a group with more members than Config.MaxSize. The last to join stay outside.
+func (g *classicGroup) enforceMaxSize() {
+	hasGeneration := g.state == completing || g.state == stable
+	if hasGeneration && len(g.order) > g.m.cfg.MaxSize {
+		g.startJoinPhase()
+	}
+}
+
+// startJoinPhase begins a rebalance. The group must not be preparing or dead.
+func (g *classicGroup) startJoinPhase() {
 	if g.state == completing {
-		m.dropAssignments(g, kerr.RebalanceInProgress)
+		g.dropAssignments(kerr.RebalanceInProgress)
+	} else { // rebalances that follow each other are timed as one
+		g.rebalanceBegan = g.m.now
 	}
-	m.endSyncPhase(g)
-	m.stats.Rebalances++
-	if g.state == empty || g.state == stable {
-		g.began = m.now
-	}
-	g.initial = g.state == empty
-	g.become(preparing, m.now)
-	switch {
-	case g.initial && m.cfg.InitialRebalanceDelay > 0:
-		g.newcomers = false
-		g.delay = m.cfg.InitialRebalanceDelay
-		g.left = max(g.rebalanceTimeout()-g.delay, 0)
-		m.timers.set(&g.join, m.now.Add(g.delay))
-	case g.initial || g.allJoined():
-		m.completeJoin(g)
+	g.cancelSyncPhase()
+	g.m.stats.Rebalances++
+	g.initial.applies = g.state == empty
+	g.enterNow(preparing)
+	switch delay := g.m.cfg.InitialRebalanceDelay; {
+	case g.initial.applies && delay > 0:
+		g.initial = initialDelay{applies: true, present: delay, remaining: max(g.rebalanceTimeout()-delay, 0)}
+		g.m.timers.set(&g.joinDeadline, g.m.now.Add(delay))
+	case g.initial.applies || g.allJoined():
+		g.endJoinPhase()
 	default:
-		m.timers.set(&g.join, m.now.Add(g.rebalanceTimeout()))
+		g.m.timers.set(&g.joinDeadline, g.m.now.Add(g.rebalanceTimeout()))
 	}
 }
 
-// completeIfJoined ends the first phase early if everybody has joined.
-func (m *Machine) completeIfJoined(g *group) {
-	if g.state == preparing && !g.initial && g.allJoined() {
-		m.completeJoin(g)
-	}
-}
-
-// joinPhaseOver is when the first phase has lasted long enough. That of an empty
-// group is extended as long as members come.
-func (m *Machine) joinPhaseOver(g *group) {
-	if !g.initial || !g.newcomers || g.left == 0 {
-		m.completeJoin(g)
-		return
-	}
-	g.newcomers = false
-	next := min(m.cfg.InitialRebalanceDelay, g.left)
-	g.left = max(g.left-g.delay, 0)
-	g.delay = next
-	m.timers.set(&g.join, m.now.Add(next))
-}
-
-// completeJoin ends the first phase. Static members that have not come back stay
-// until their session is over.
-func (m *Machine) completeJoin(g *group) {
-	m.timers.stop(&g.join)
-	m.remove(g, func(x *member) bool { return !x.joining() && x.instance == nil })
-	if len(g.order) > 0 && !g.electJoined() {
-		m.timers.set(&g.join, m.now.Add(max(g.rebalanceTimeout(), joinRetry)))
-		return
-	}
-	g.advance(m.now)
-	if g.state == empty {
-		m.writeMetadata(g, nil, func(error) {}) // if it fails: the members would return at the next recovery, and time out
-		return
-	}
+// rebalanceTimeout returns the longest one of all members, and at least 0.
+func (g *classicGroup) rebalanceTimeout() (longest time.Duration) {
 	for _, x := range g.order {
-		m.answerJoins(g, x, g.answer(x))
-		x.fresh, x.unsynced = false, true
+		longest = max(longest, x.rebalanceTimeout)
+	}
+	return longest
+}
+
+// allJoined reports whether every member has a parked JoinGroup, and no id is pending.
+func (g *classicGroup) allJoined() bool { return g.joining == len(g.order) && len(g.pendingIDs) == 0 }
+
+// endJoinPhaseIfComplete ends a join phase early if everybody has joined. An initial delay always runs out.
+func (g *classicGroup) endJoinPhaseIfComplete() {
+	if g.state == preparing && !g.initial.applies && g.allJoined() {
+		g.endJoinPhase()
+	}
+}
+
+// joinTimedOut ends the join phase. But an initial delay during which members came is repeated, up to the rebalance timeout.
+func (g *classicGroup) joinTimedOut() {
+	delay := g.initial
+	if !delay.applies || !delay.newcomers || delay.remaining == 0 {
+		g.endJoinPhase()
+		return
+	}
+	g.initial = initialDelay{
+		applies:   true,
+		present:   min(g.m.cfg.InitialRebalanceDelay, delay.remaining),
+		remaining: max(delay.remaining-delay.present, 0),
+	}
+	g.m.timers.set(&g.joinDeadline, g.m.now.Add(g.initial.present))
+}
+
+// endJoinPhase removes the dynamic members that have not joined, and begins the next generation.
+// Static members stay until their sessions end. If only such members are left, the phase goes on.
+func (g *classicGroup) endJoinPhase() {
+	g.m.timers.stop(&g.joinDeadline)
+	g.removeWhere(func(x *classicMember) bool { return !x.joining() && x.instance == nil })
+	switch {
+	case len(g.order) == 0:
+		g.beginEmptyGeneration()
+	case g.joining == 0:
+		g.m.timers.set(&g.joinDeadline, g.m.now.Add(max(g.rebalanceTimeout(), joinRetry)))
+	default:
+		g.beginGeneration()
+	}
+}
+
+// beginEmptyGeneration stores that the last member has gone. If that write fails, the members return
+// at the next recovery, and time out.
+func (g *classicGroup) beginEmptyGeneration() {
+	g.nextGeneration()
+	g.protocol = nil
+	g.enterNow(empty)
+	g.readSubscriptions()
+	g.writeGeneration(nil, func(error) {})
+}
+
+// beginGeneration chooses the leader and the protocol, responds to the parked JoinGroups and starts the
+// sync phase. At least one member must have joined.
+func (g *classicGroup) beginGeneration() {
+	if !g.leader.joining() {
+		g.leader = g.order[slices.IndexFunc(g.order, (*classicMember).joining)]
+	}
+	g.nextGeneration()
+	g.protocol = new(g.electProtocol())
+	g.enterNow(completing)
+	g.readSubscriptions()
+	for _, x := range g.order {
+		g.respondToJoins(x, g.joinResponse(x))
+		x.isNew = false
+		x.unsynced = true
 	}
 	g.unsynced = len(g.order)
-	m.timers.set(&g.sync, m.now.Add(g.rebalanceTimeout()))
+	g.m.timers.set(&g.syncDeadline, g.m.now.Add(g.rebalanceTimeout()))
 }
 
-// syncPhaseOver removes the members whose SyncGroup has not come.
-func (m *Machine) syncPhaseOver(g *group) {
-	m.remove(g, func(x *member) bool { return x.unsynced })
-	m.prepare(g)
-}
-
-// endSyncPhase waits for no SyncGroup any more.
-func (m *Machine) endSyncPhase(g *group) {
-	m.timers.stop(&g.sync)
+// electProtocol chooses among the protocols that all members offer. Each member votes for the first
+// of them in its own list. In a tie, the one that the oldest member prefers wins.
+func (g *classicGroup) electProtocol() string {
+	votes := make(map[string]int)
 	for _, x := range g.order {
-		x.unsynced = false
+		if i := slices.IndexFunc(x.protocols, g.offeredByAll); i >= 0 {
+			votes[x.protocols[i].name]++
+		}
 	}
-	g.unsynced = 0
+	var best string
+	var mostVotes int
+	for _, p := range g.order[0].protocols {
+		if votes[p.name] > mostVotes {
+			best = p.name
+			mostVotes = votes[p.name]
+		}
+	}
+	return best
 }
 
-// heardSync notes that a member's SyncGroup came.
-func (m *Machine) heardSync(g *group, x *member) {
+// markSynced stops waiting for a member's SyncGroup. After the last one, the sync phase has no deadline.
+func (g *classicGroup) markSynced(x *classicMember) {
 	if !x.unsynced {
 		return
 	}
 	x.unsynced = false
-	if g.unsynced--; g.unsynced == 0 {
-		m.timers.stop(&g.sync)
+	g.unsynced--
+	if g.unsynced == 0 {
+		g.m.timers.stop(&g.syncDeadline)
 	}
 }
 
-// remove takes members out of the group, and nothing else: what follows from it
-// is the caller's. Their parked requests are answered with UNKNOWN_MEMBER_ID, so
-// that a client that is still there joins anew.
-func (m *Machine) remove(g *group, gone func(*member) bool) {
-	left := g.order[:0]
+// syncTimedOut removes the members whose SyncGroup has not come, and rebalances.
+func (g *classicGroup) syncTimedOut() {
+	g.removeWhere(func(x *classicMember) bool { return x.unsynced })
+	g.startJoinPhase()
+}
+
+// cancelSyncPhase stops waiting for all SyncGroups.
+func (g *classicGroup) cancelSyncPhase() {
 	for _, x := range g.order {
-		if !gone(x) {
-			left = append(left, x)
-			continue
-		}
-		m.answerJoins(g, x, joinError(kerr.UnknownMemberID, ""))
-		m.answerSyncs(x, synced{err: kerr.UnknownMemberID})
-		m.heardSync(g, x)
-		m.timers.stop(&x.session)
-		g.vote(x, -1)
-		g.memory.resize(&x.counted, 0)
-		delete(g.members, x.id)
-		if x.instance != nil {
-			delete(g.static, *x.instance)
-		}
-	}
-	clear(g.order[len(left):])
-	g.stats.Members -= len(g.order) - len(left)
-	g.order = left
-	if g.leader != nil && g.members[g.leader.id] != g.leader {
-		g.leader = nil
-		if len(left) > 0 {
-			g.leader = left[0]
-		}
+		g.markSynced(x)
 	}
 }
 
-// removed is what follows when members have gone.
-func (m *Machine) removed(g *group) {
-	switch g.state {
-	case completing, stable:
-		m.prepare(g)
-	case preparing:
-		m.completeIfJoined(g)
-	}
-}
-
-// expireMember ends a session. A member that waits for us is not expected to
-// send anything.
-func (m *Machine) expireMember(g *group, x *member) {
-	if x.waits() {
-		m.touch(x)
-		return
-	}
-	m.stats.ExpiredMembers++
-	m.remove(g, func(y *member) bool { return y == x })
-	m.removed(g)
-}
-
-// expirePending forgets a member id whose client has not come back with it.
-func (m *Machine) expirePending(g *group, id string) {
-	m.forgetPending(g, id)
-	m.completeIfJoined(g)
-	m.closeUnused(g)
-}
-
-func (m *Machine) forgetPending(g *group, id string) {
-	if t := g.pending[id]; t != nil {
-		m.timers.stop(t)
-		delete(g.pending, id)
-		g.memory.addMembers(-pendingBytes)
-	}
-}
-
-// touch begins a member's session anew.
-func (m *Machine) touch(x *member) {
-	x.unheard = false
-	m.timers.set(&x.session, m.now.Add(x.sessionTimeout))
-}
-
-// answerJoins answers a member's parked JoinGroups, if there are any.
-func (m *Machine) answerJoins(g *group, x *member, j joined) {
-	if !x.joining() {
-		return
-	}
-	for _, w := range x.joins {
-		m.fx.Replies = append(m.fx.Replies, j.reply(w))
-	}
-	x.joins = nil
-	g.joining--
-	m.touch(x)
-}
-
-// answerSyncs answers a member's parked SyncGroups, if there are any.
-func (m *Machine) answerSyncs(x *member, s synced) {
-	if len(x.syncs) == 0 {
-		return
-	}
-	for _, w := range x.syncs {
-		m.fx.Replies = append(m.fx.Replies, s.reply(w))
-	}
-	x.syncs = nil
-	m.touch(x)
-}
-
-// dropAssignments gives up the assignment of a generation that has not become
-// stable, and tells those who wait for it.
-func (m *Machine) dropAssignments(g *group, err *kerr.Error) {
+// dropAssignments gives up the assignment of a generation that has not become stable. The parked SyncGroups get the error.
+func (g *classicGroup) dropAssignments(err *kerr.Error) {
+	refusal := syncError(err)
 	for _, x := range g.order {
 		x.assignment = nil
 		g.countMember(x)
-		m.answerSyncs(x, synced{err: err})
+		g.respondToSyncs(x, refusal)
 	}
 }

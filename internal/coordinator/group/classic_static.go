@@ -4,69 +4,70 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// replaceStatic lets a client that has no member id take the place of the static
-// member with its instance id (KIP-345). The member gets a new id, and whoever
-// still uses the old one is fenced. In a stable group nothing is rebalanced if
-// the protocol and the member's topics stay the same: the new id is stored, and
-// the client gets the assignment that the old one had.
-func (m *Machine) replaceStatic(g *group, x *member, id string, w waiter, c Client, req *kmsg.JoinGroupRequest, ps []protocol) {
-	before, topics := x.id, g.topicsOf(x)
-	m.answerJoins(g, x, joinError(kerr.FencedInstanceID, before))
-	m.answerSyncs(x, synced{err: kerr.FencedInstanceID})
-	delete(g.members, before)
-	g.members[id] = x
-	x.id, x.client, x.fresh = id, c, false
-	m.update(g, x, req, ps)
-	m.touch(x)
-	m.park(g, x, w)
-	switch {
-	case g.state == preparing:
-		m.completeIfJoined(g)
-	case g.state == stable && g.protocol != nil && g.elect() == *g.protocol && slices.Equal(topics, g.topicsOf(x)):
-		m.storeReplaced(g, x, before, w)
-	default:
-		// While it is completing, the leader may already be at work with the old
-		// id: the new one would get no assignment.
-		m.prepare(g)
+// replaceStatic gives the static member x to a restarted client with its instance id (KIP-345). The member
+// gets a new id, which fences the old one. A stable group does not rebalance if its protocol and the
+// member's topics stay the same: the client then gets the member's assignment.
+func (g *classicGroup) replaceStatic(x *classicMember, j *joinRequest) {
+	oldID := x.id
+	oldTopics := g.topicsOf(x)
+	g.respondToJoins(x, joinError(kerr.FencedInstanceID, oldID))
+	g.respondToSyncs(x, syncError(kerr.FencedInstanceID))
+
+	x.id = g.m.newMemberID(*j.instance)
+	x.client = j.client
+	x.isNew = false
+	delete(g.members, oldID)
+	g.members[x.id] = x
+	g.updateMember(x, j)
+	g.renewSession(x)
+	g.parkJoin(x, j.waiter)
+
+	// A completing group must rebalance too, because its leader may be assigning to the old id.
+	keepsProtocol := g.state == stable && g.electProtocol() == *g.protocol
+	if keepsProtocol && slices.Equal(oldTopics, g.topicsOf(x)) {
+		g.storeNewID(x, oldID, j.version)
+	} else {
+		g.rebalance()
 	}
 }
 
-// topicsOf returns the topics that a classic member subscribes to, or nil if it is not a consumer.
-func (g *group) topicsOf(x *member) []string {
-	if s, ok := readSubscription(x.metadata(orEmpty(g.protocol))); ok && g.kind == consumerProtocol {
-		return s.topics
+// topicsOf returns the topics that a member subscribes to, or nil if it is not a consumer.
+func (g *classicGroup) topicsOf(x *classicMember) []string {
+	subscription, ok := readSubscription(x.metadata(orEmpty(g.protocol)))
+	if !ok || g.protocolType != consumerProtocol {
+		return nil
 	}
-	return nil
+	return subscription.topics
 }
 
-// storeReplaced stores the new id of a static member before telling it.
-func (m *Machine) storeReplaced(g *group, x *member, before string, w waiter) {
-	leader := g.leader.id
+// storeNewID stores the generation with a static member's new id, and then responds to its JoinGroup of
+// that version. A leader must not assign again, because the other members would not notice.
+func (g *classicGroup) storeNewID(x *classicMember, oldID string, version int16) {
+	newID := x.id
+	generation := g.generation
+	oldLeaderID := g.leader.id
 	if x == g.leader {
-		leader = before
+		oldLeaderID = oldID
 	}
-	id, generation := x.id, g.generation
-	m.writeMetadata(g, assigned, func(err error) {
-		// In a rebalance that has begun meanwhile it takes part, or has.
-		if g.state != stable || g.generation != generation || x.id != id || g.members[id] != x {
-			return
+	g.writeGeneration((*classicMember).assignmentOrEmpty, func(err error) {
+		sameGeneration := g.state == stable && g.generation == generation
+		if !sameGeneration || g.members[newID] != x {
+			return // the rebalance, or the next replacement, responds
 		}
-		switch j := g.answer(x); {
+		resp := g.joinResponse(x)
+		switch {
 		case err != nil:
-			// The client joins once more and gets yet another id. The old id in
-			// the log does no harm: it is fenced here, and after a recovery the
-			// next client with this instance id takes its place.
-			m.answerJoins(g, x, joinError(metadataRefusal(err), ""))
-		case w.version >= 9:
-			j.skip = x == g.leader
-			m.answerJoins(g, x, j)
-		default:
-			// It must not believe that it leads, for it would assign.
-			j.leader, j.members = leader, nil
-			m.answerJoins(g, x, j)
+			// The client joins again and gets yet another id. The old id in the log does no harm: it is
+			// fenced here, and after a recovery the next client with this instance id replaces it.
+			resp = joinError(metadataRefusal(err), "")
+		case version >= 9:
+			resp.SkipAssignment = x == g.leader
+		default: // an older client skips the assignment only if another id leads
+			resp.LeaderID = oldLeaderID
+			resp.Members = nil
 		}
+		g.respondToJoins(x, resp)
 	})
 }

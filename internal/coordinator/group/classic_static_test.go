@@ -15,7 +15,7 @@ func TestStaticMemberRestartsWithOtherTopics(t *testing.T) {
 	}
 	r := newRig(t, ConsumerConfig{})
 	r.send(restart("a", "b"))
-	g := r.m.groups["g"]
+	g := r.m.groups["g"].asClassic()
 	r.want(classicSync(g.static["i"].id, 1, "a0"), "[a0]")
 	if r.send(restart("b", "a")); g.generation != 1 || g.state != stable {
 		t.Errorf("with the same topics the group is %v in generation %d", g.state, g.generation)

@@ -12,100 +12,109 @@ import (
 // SyncGroup
 //
 //	3    static members (KIP-345)
-//	5    says which protocol the client believes in
-//
-// In a completing group it waits for the leader's, whose assignment is stored
-// before anybody is told. In a stable group it is answered at once.
+//	5    names the protocol that the client expects
 
-func (m *Machine) syncGroup(w waiter, by budget.Creator, req *kmsg.SyncGroupRequest) {
-	g := m.groups[req.Group]
-	if err := checkSync(g, req); err != nil {
-		m.fx.Replies = append(m.fx.Replies, synced{err: err}.reply(w))
-		return
-	}
-	x := g.members[req.MemberID]
-	m.heardSync(g, x)
-	if g.state == stable {
-		m.touch(x)
-		m.fx.Replies = append(m.fx.Replies, g.assignment(x).reply(w))
-		return
-	}
-	m.hold(&x.syncs, w, synced{err: kerr.RebalanceInProgress}.reply)
-	if x == g.leader && !g.storing {
-		m.storeAssignment(by, g, req)
-	}
+// syncError returns a SyncGroup response without an assignment.
+func syncError(err *kerr.Error) *kmsg.SyncGroupResponse {
+	return &kmsg.SyncGroupResponse{ErrorCode: err.Code}
 }
 
-func checkSync(g *group, req *kmsg.SyncGroupRequest) *kerr.Error {
+// checkSyncRequest validates what does not depend on the group.
+func checkSyncRequest(req *kmsg.SyncGroupRequest) *kerr.Error {
 	switch {
 	case req.Group == "":
 		return kerr.InvalidGroupID
 	case req.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil):
 		return kerr.InconsistentGroupProtocol
-	case g == nil || g.state == empty:
-		return kerr.UnknownMemberID
-	case g.state == dead:
-		return kerr.CoordinatorNotAvailable
-	}
-	if err := g.validate(req.MemberID, req.InstanceID); err != nil {
-		return err
-	}
-	switch {
-	case req.Generation != g.generation:
-		return kerr.IllegalGeneration
-	case req.ProtocolType != nil && *req.ProtocolType != g.kind,
-		req.Protocol != nil && g.protocol != nil && *req.Protocol != *g.protocol:
-		return kerr.InconsistentGroupProtocol
-	case g.state == preparing:
-		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// assignment is what a member of a stable group is told.
-func (g *group) assignment(x *member) synced {
-	return synced{kind: g.kindOrNil(), name: g.protocol, assignment: assigned(x)}
-}
-
-// assigned is a member's assignment: never nil, as the response can't be null.
-func assigned(x *member) []byte {
-	if x.assignment == nil {
-		return []byte{}
+// sync serves a SyncGroup. A stable group responds at once. A completing group parks it until the
+// leader's assignment is stored. If sync returns an error, the caller responds with that.
+func (g *classicGroup) sync(c call, req *kmsg.SyncGroupRequest) *kerr.Error {
+	x, err := g.checkSync(req)
+	if err != nil {
+		return err
 	}
-	return x.assignment
+	g.markSynced(x)
+	if g.state == stable {
+		g.renewSession(x)
+		g.m.reply(c.waiter, g.syncResponse(x))
+		return nil
+	}
+	g.parkSync(x, c.waiter)
+	if x == g.leader && !g.storingAssignment {
+		g.storeAssignment(c.creator, req)
+	}
+	return nil
 }
 
-// storeAssignment sends the leader's assignment to the log. Members that it
-// leaves out get an empty one.
-func (m *Machine) storeAssignment(by budget.Creator, g *group, req *kmsg.SyncGroupRequest) {
-	shares := make(map[string][]byte, len(req.GroupAssignment))
+// checkSync returns the sender of a SyncGroup, if it is a member of the present generation and no join phase is running.
+func (g *classicGroup) checkSync(req *kmsg.SyncGroupRequest) (*classicMember, *kerr.Error) {
+	if err := checkSyncRequest(req); err != nil {
+		return nil, err
+	}
+	x, err := g.findInGeneration(req.MemberID, req.InstanceID, req.Generation)
+	if err != nil {
+		return nil, err
+	}
+	otherType := req.ProtocolType != nil && *req.ProtocolType != g.protocolType
+	otherProtocol := req.Protocol != nil && g.protocol != nil && *req.Protocol != *g.protocol
+	switch {
+	case otherType || otherProtocol:
+		return nil, kerr.InconsistentGroupProtocol
+	case g.state == preparing:
+		return nil, kerr.RebalanceInProgress
+	}
+	return x, nil
+}
+
+// syncResponse returns a member's assignment in a stable group.
+func (g *classicGroup) syncResponse(x *classicMember) *kmsg.SyncGroupResponse {
+	return &kmsg.SyncGroupResponse{ProtocolType: orNull(g.protocolType), Protocol: g.protocol, MemberAssignment: x.assignmentOrEmpty()}
+}
+
+// storeAssignment writes the leader's assignment, and then makes the group stable. Members that it leaves
+// out get an empty one. If the budget or the log refuses it, the group rebalances.
+func (g *classicGroup) storeAssignment(by budget.Creator, req *kmsg.SyncGroupRequest) {
+	assignments := make(map[string][]byte, len(req.GroupAssignment))
 	for _, a := range req.GroupAssignment {
 		if g.members[a.MemberID] != nil {
-			shares[a.MemberID] = bytes.Clone(a.MemberAssignment)
+			assignments[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
-	if m.admitAssignment(by, g, shares) != nil {
-		m.dropAssignments(g, kerr.GroupMaxSizeReached)
-		m.prepare(g)
+	growth := 0
+	for _, x := range g.order {
+		growth += len(assignments[x.id]) - len(x.assignment)
+	}
+	if g.m.admitMembers(by, g.name, int64(growth)) != nil {
+		g.dropAssignments(kerr.GroupMaxSizeReached)
+		g.startJoinPhase()
 		return
 	}
 	generation := g.generation
-	g.storing = true
-	m.writeMetadata(g, func(x *member) []byte { return shares[x.id] }, func(err error) {
-		if g.state != completing || g.generation != generation {
-			return // a new rebalance has begun, and everybody was told
-		}
-		if err != nil {
-			m.dropAssignments(g, metadataRefusal(err))
-			m.prepare(g)
-			return
-		}
-		g.become(stable, m.now)
-		m.fx.Rebalanced = append(m.fx.Rebalanced, m.now.Sub(g.began))
-		for _, x := range g.order {
-			x.assignment = shares[x.id]
-			g.countMember(x)
-			m.answerSyncs(x, g.assignment(x))
+	g.storingAssignment = true
+	g.writeGeneration(func(x *classicMember) []byte { return assignments[x.id] }, func(err error) {
+		switch {
+		case g.state != completing || g.generation != generation:
+			// Another rebalance has begun, and has responded to the SyncGroups.
+		case err != nil:
+			g.dropAssignments(metadataRefusal(err))
+			g.startJoinPhase()
+		default:
+			g.becomeStable(assignments)
 		}
 	})
+}
+
+// becomeStable ends a rebalance. It gives each member its stored assignment, and responds to the parked SyncGroups.
+func (g *classicGroup) becomeStable(assignments map[string][]byte) {
+	g.enterNow(stable)
+	g.reportRebalance()
+	for _, x := range g.order {
+		x.assignment = assignments[x.id]
+		g.countMember(x)
+		g.respondToSyncs(x, g.syncResponse(x))
+	}
 }

@@ -6,8 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/limits/budget"
 )
 
 // OffsetCommit
@@ -25,47 +23,60 @@ import (
 // Offsets are written as one batch, and seen by OffsetFetch once that is
 // committed.
 
-// With a transaction it is TxnOffsetCommit (transaction.go).
-func (m *Machine) commit(w waiter, by budget.Creator, req *kmsg.OffsetCommitRequest, txn *Transaction) {
-	g := m.groups[req.Group]
-	var err *kerr.Error
-	switch {
-	case g != nil && g.consumers != nil && g.state != dead:
-		err = m.checkConsumerCommit(g.consumers, req, txn != nil)
-	case txn != nil:
-		err = checkTxnCommit(g, req)
-	default:
-		err = checkCommit(g, req)
-	}
-	if err != nil {
-		m.reply(w, Refuse(req, err))
+// commit writes the valid offsets of a request, and responds once they are stored. With a transaction,
+// the request is a TxnOffsetCommit (transaction.go).
+func (m *Machine) commit(c call, req *kmsg.OffsetCommitRequest, txn *Transaction) {
+	transactional := txn != nil
+	if err := m.admitCommit(req, transactional); err != nil {
+		m.reply(c.waiter, Refuse(req, err))
 		return
 	}
+	g := m.groups[req.Group]
 	if g == nil {
 		g = m.open(req.Group)
-		defer m.closeUnused(g)
-	}
-	if x := g.members[req.MemberID]; x != nil && g.state != completing && txn == nil {
-		m.touch(x)
+		defer g.closeIfUnused()
 	}
 	offers := m.offers(g, req)
-	m.refuseSealed(offers, txn != nil)
-	writing := m.admitOffers(by, g, offers, txn != nil)
+	m.refuseSealed(offers, transactional)
+	writing := m.admitOffers(c.creator, g, offers, transactional)
 	resp := commitResponse(req, offers)
-	recs, accepted := encode(g, offers)
+	records, accepted := encode(g, offers)
 	if len(accepted) == 0 {
-		m.reply(w, resp)
+		m.reply(c.waiter, resp)
 		return
 	}
+	sender := c.waiter // the write must not keep the request
 	g.memory.add(writing)
-	m.write(g, recs, func(err error) {
+	write := g.write(records, func(err error) {
 		g.memory.add(-writing)
 		m.settleOffers(g, accepted, txn, err)
 		if err != nil {
 			refuseCommits(resp, commitRefusal(err).Code)
 		}
-		m.reply(w, resp)
-	}).Transaction = txn
+		m.reply(sender, resp)
+	})
+	write.Transaction = txn
+}
+
+// admitCommit returns nil if the sender may commit offsets. An existing group decides that itself.
+// A commit without a generation may create a group, which then only stores offsets.
+func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, transactional bool) *kerr.Error {
+	switch g := m.groups[req.Group]; {
+	case len(req.Group) > maxName:
+		return kerr.InvalidGroupID
+	case g != nil:
+		return g.membership.admitCommit(req, transactional)
+	case req.Generation < 0:
+		return nil
+	case req.Version >= 9:
+		return kerr.GroupIDNotFound
+	}
+	return kerr.IllegalGeneration
+}
+
+// isAnonymous reports whether a commit names neither a generation nor a member.
+func isAnonymous(req *kmsg.OffsetCommitRequest) bool {
+	return req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 }
 
 // settleOffers applies the outcome of the write of some offsets.
@@ -79,41 +90,8 @@ func (m *Machine) settleOffers(g *group, accepted []*offer, txn *Transaction, er
 			m.stats.Commits++
 			o.slot.count(o.committed, o.slot.undecided)
 		}
-		g.settle(o.topic, o.partition, o.slot)
+		g.endOffsetWrite(o.topic, o.partition, o.slot)
 	}
-}
-
-// checkCommit is Kafka's check of who may commit: members of the generation, but
-// not while it gets its assignment; and anybody without a generation if the
-// group has no members, which is how groups are used that only store offsets.
-func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
-	switch {
-	case len(req.Group) > maxName:
-		return kerr.InvalidGroupID
-	case g == nil && req.Generation < 0:
-		return nil
-	case g == nil && req.Version >= 9:
-		return kerr.GroupIDNotFound
-	case g == nil:
-		return kerr.IllegalGeneration
-	case g.state == dead:
-		return kerr.CoordinatorNotAvailable
-	case g.state == empty && req.Generation < 0:
-		return nil
-	}
-	if req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil {
-		return kerr.UnknownMemberID
-	}
-	if err := g.validate(req.MemberID, req.InstanceID); err != nil {
-		return err
-	}
-	if req.Generation != g.generation {
-		return kerr.IllegalGeneration
-	}
-	if g.state == completing {
-		return kerr.RebalanceInProgress
-	}
-	return nil
 }
 
 // offer is one partition's part in a commit.

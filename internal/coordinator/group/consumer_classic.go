@@ -8,119 +8,134 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The classic protocol in a KIP-848 group. Nobody leads, and a member's generation is its epoch.
+// The classic protocol in a consumer group. Nobody leads, and a member's generation is its epoch.
 // JoinGroup reports what the member owns and takes it one step, SyncGroup fetches what is assigned,
-// and Heartbeat tells it to join when another step is possible.
+// and Heartbeat makes it join when another step is possible.
 
-// serveInConsumerGroup takes in a request that is handled otherwise in a classic group. It returns
-// false for one that is not.
-func (m *Machine) serveInConsumerGroup(g *group, c call) bool {
-	switch req := c.req.(type) {
-	case *kmsg.JoinGroupRequest:
-		if err := m.joinClassic(g, c, req); err != nil {
-			m.refuseJoin(c.waiter, err, req.MemberID)
-		}
-	case *kmsg.SyncGroupRequest:
-		g.answerLater(c, func() kmsg.Response { return m.syncClassic(g, req).reply(c.waiter).Resp })
-	case *kmsg.HeartbeatRequest:
-		if x, err := g.consumers.findClassic(req.MemberID, req.InstanceID, req.Generation); err == nil {
-			m.heard(g, x)
-		}
-		g.answerLater(c, func() kmsg.Response { return &kmsg.HeartbeatResponse{ErrorCode: code(m.beatClassic(g, req))} })
-	case *kmsg.LeaveGroupRequest:
-		resp := leaveResponse(req, func(who []kmsg.LeaveGroupRequestMember) []*kerr.Error { return m.removeConsumers(g, who) })
-		g.answerLater(c, func() kmsg.Response { return resp })
-	case *kmsg.DeleteGroupsRequest:
-		return m.waitsForFlush(g, c)
-	default:
-		return false
+// classicJoin serves a JoinGroup. If it returns an error, the caller responds with that.
+func (g *consumerGroup) classicJoin(j *joinRequest) *kerr.Error {
+	growth := j.size
+	if previous, _ := g.find(j.memberID, j.instance); previous != nil {
+		growth -= previous.profile.size()
 	}
-	return true
-}
-
-// waitsForFlush queues a request that needs the log to hold all that has changed, unless it does.
-func (m *Machine) waitsForFlush(g *group, c call) bool {
-	if m.flush(g); g.out.busy() {
-		g.out.queued = append(g.out.queued, c)
-	}
-	return g.out.busy()
-}
-
-func (m *Machine) joinClassic(g *group, c call, req *kmsg.JoinGroupRequest) *kerr.Error {
-	if err := m.checkJoin(c.client, req); err != nil {
+	if err := j.admit(g.m, growth); err != nil {
 		return err
 	}
-	ps := protocolsOf(req)
-	if len(g.consumers.members) == 0 {
-		return m.joinEmpty(g, c, req, ps)
-	}
-	cg, instance := g.consumers, orEmpty(req.InstanceID)
-	x, err := cg.find(req.MemberID, req.InstanceID) // or its predecessor
-	known := err == nil && x.classic != nil
-	if req.MemberID != "" && !known && (instance != "" || g.pending[req.MemberID] == nil || x != nil) {
-		if err == nil {
-			err = kerr.UnknownMemberID
-		}
+	g.reserve(growth)
+	if err := j.check(&g.m.cfg); err != nil {
 		return err
 	}
-	if _, shared := cg.sharedProtocol(ps, x); req.ProtocolType != consumerProtocol || !shared || !known && m.cfg.Consumer.Migration == MigrationDisabled {
-		return kerr.InconsistentGroupProtocol
-	}
-	size := 0
-	for _, p := range ps {
-		size += len(p.name) + 2*len(p.metadata) // the topics are stored again
-	}
-	s, readable := readSubscription(ps[0].metadata)
 	switch {
-	case !readable:
+	case g.state == dead:
+		return kerr.CoordinatorNotAvailable
+	case len(g.members) == 0:
+		return g.downgradeForJoin(j)
+	}
+	return g.acceptClassicJoin(j)
+}
+
+// downgradeForJoin makes a group without members a classic one, and queues the request to be served by that.
+func (g *consumerGroup) downgradeForJoin(j *joinRequest) *kerr.Error {
+	switch {
+	case j.memberID != "" && g.pendingIDs[j.memberID] == nil:
+		return kerr.UnknownMemberID
+	case !j.namesProtocol():
 		return kerr.InconsistentGroupProtocol
-	case size > maxSubscription:
-		return kerr.InvalidRequest
-	case x == nil && len(cg.members) >= m.cfg.Consumer.MaxSize:
-		return kerr.GroupMaxSizeReached
-	case known:
+	}
+	if !g.queueAfterFlush(j.call) {
+		g.downgrade()
+		g.out.enqueue(j.call)
+	}
+	return nil
+}
+
+// acceptClassicJoin is classicJoin in a group with members. It adds, replaces or updates the sender's member.
+func (g *consumerGroup) acceptClassicJoin(j *joinRequest) *kerr.Error {
+	x, err := g.findJoining(j)
+	if err != nil {
+		return err
+	}
+	subscription, err := g.checkClassicJoin(j, x)
+	if err != nil {
+		return err
+	}
+	instance := orEmpty(j.instance)
+	switch {
+	case x != nil && j.memberID != "": // a member joins again
 	case x != nil:
-		x = m.succeed(g, x, m.newID(instance))
-	case req.MemberID == "" && instance == "" && c.version >= 4:
-		m.requireID(g, c.waiter, m.newID(c.client.ID), req)
+		x = g.replaceStatic(x, g.m.newMemberID(instance))
+	case j.memberID != "":
+		g.forgetPendingID(j.memberID)
+		x = g.add(j.memberID, "")
+		g.review = always
+	case instance == "" && j.version >= 4:
+		g.requireMemberID(j)
 		return nil
 	default:
-		id := req.MemberID
-		if m.forgetPending(g, id); id == "" {
-			id = m.newID(cmp.Or(instance, c.client.ID))
-		}
-		x, cg.review = m.addConsumer(g, id, instance), always
+		x = g.add(g.m.newMemberID(cmp.Or(instance, j.client.ID)), instance)
+		g.review = always
 	}
-	cg.setProfile(x, profile{
-		instance: x.instance, rack: s.rack, client: c.client, rebalanceTimeout: rebalanceTimeoutOf(req),
-		classic: &classicProfile{millis(req.SessionTimeoutMillis), ps},
+	g.setProfile(x, profile{
+		instance:         x.instance,
+		rack:             subscription.rack,
+		client:           j.client,
+		rebalanceTimeout: j.rebalanceTimeout,
+		classic:          &classicProfile{sessionTimeout: j.sessionTimeout, protocols: j.protocols},
 	})
-	if cg.subscribe(x, s.topics, "", nil) {
-		cg.review = always
+	if g.setSubscription(x, subscription.topics, "", nil) {
+		g.review = always
 	}
-	m.answerJoin(g, x, c, s)
+	g.respondToJoin(x, j.call, subscription.owned)
 	return nil
 }
 
-// joinEmpty makes a group without members a classic one, in which the request is then served.
-func (m *Machine) joinEmpty(g *group, c call, req *kmsg.JoinGroupRequest, ps []protocol) *kerr.Error {
+// findJoining returns the classic member that joins again, or the static member that a client without
+// an id replaces. For a new member it returns neither a member nor an error.
+func (g *consumerGroup) findJoining(j *joinRequest) (*consumer, *kerr.Error) {
+	x, err := g.find(j.memberID, j.instance)
 	switch {
-	case req.MemberID != "" && g.pending[req.MemberID] == nil:
-		return kerr.UnknownMemberID
-	case req.ProtocolType == "" || len(ps) == 0:
-		return kerr.InconsistentGroupProtocol
-	case !m.waitsForFlush(g, c):
-		m.downgrade(g)
-		g.out.queued = append(g.out.queued, c)
+	case j.memberID == "":
+		return x, nil
+	case x == nil && orEmpty(j.instance) == "" && g.pendingIDs[j.memberID] != nil:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case x.classic == nil:
+		return nil, kerr.UnknownMemberID
 	}
-	return nil
+	return x, nil
 }
 
-// sharedProtocol returns the first protocol that all classic members offer, except perhaps one.
-func (c *consumerGroup) sharedProtocol(ps []protocol, except *consumer) (name string, found bool) {
+// checkClassicJoin returns the subscription of a JoinGroup, if the group can take it. x is what findJoining has returned.
+func (g *consumerGroup) checkClassicJoin(j *joinRequest, x *consumer) (classicSubscription, *kerr.Error) {
+	var none classicSubscription
+	_, compatible := g.commonProtocol(j.protocols, x)
+	isMember := x != nil && j.memberID != ""
+	mayMix := isMember || g.m.cfg.Consumer.Migration != MigrationDisabled
+	if j.protocolType != consumerProtocol || !compatible || !mayMix {
+		return none, kerr.InconsistentGroupProtocol
+	}
+	recordSize := 0
+	for _, p := range j.protocols {
+		recordSize += len(p.name) + 2*len(p.metadata) // the topics are stored again
+	}
+	subscription, readable := readSubscription(j.protocols[0].metadata)
+	switch {
+	case !readable:
+		return none, kerr.InconsistentGroupProtocol
+	case recordSize > maxSubscription:
+		return none, kerr.InvalidRequest
+	case x == nil && g.isFull():
+		return none, kerr.GroupMaxSizeReached
+	}
+	return subscription, nil
+}
+
+// commonProtocol returns the first of the candidates that all classic members offer. It ignores the member except, which may be nil.
+func (g *consumerGroup) commonProtocol(candidates []protocol, except *consumer) (name string, found bool) {
 next:
-	for _, p := range ps {
-		for _, x := range c.members {
+	for _, p := range candidates {
+		for _, x := range g.members {
 			if x == except || x.classic == nil {
 				continue
 			}
@@ -133,24 +148,31 @@ next:
 	return "", false
 }
 
-// answerJoin reconciles a classic member at the next flush.
-func (m *Machine) answerJoin(g *group, x *consumer, c call, s classicSubscription) {
-	m.heard(g, x)
-	m.excuse(x)
-	g.answerLater(c, func() kmsg.Response {
-		if g.consumers.members[x.id] != x || x.classic == nil {
-			return joinError(kerr.UnknownMemberID, "").reply(c.waiter).Resp
+// respondToJoin responds to a JoinGroup at the next flush, after it has reconciled the member. owned is what the member
+// says it still uses. The response has its epoch as the generation, and its SyncGroup is due within its rebalance timeout.
+func (g *consumerGroup) respondToJoin(x *consumer, c call, owned []topicPartition) {
+	g.renewSession(x)
+	g.stopDeadline(x)
+	g.respondAfterFlush(c, func() kmsg.Response {
+		if g.members[x.id] != x || x.classic == nil { // by a later request of the same flush
+			return joinError(kerr.UnknownMemberID, "")
 		}
 		x.previous = x.epoch
-		g.reconcile(x, report{true, m.topics.identify(s.owned)})
+		g.reconcile(x, report{given: true, owned: g.m.topics.identify(owned)})
 		x.unsynced = true
-		m.expect(x)
-		return joined{generation: x.epoch, kind: g.kindOrNil(), name: new(x.classic.protocols[0].name), member: x.id}.reply(c.waiter).Resp
+		g.startDeadline(x)
+		return &kmsg.JoinGroupResponse{
+			Generation:   x.epoch,
+			ProtocolType: new(consumerProtocol),
+			Protocol:     new(x.classic.protocols[0].name),
+			MemberID:     x.id,
+		}
 	})
 }
 
-func (c *consumerGroup) findClassic(id string, instance *string, generation int32) (*consumer, *kerr.Error) {
-	x, err := c.find(id, instance)
+// findClassic is find for a request of a classic member, which must have that member's epoch as its generation.
+func (g *consumerGroup) findClassic(id string, instance *string, generation int32) (*consumer, *kerr.Error) {
+	x, err := g.find(id, instance)
 	switch {
 	case err != nil:
 		return nil, err
@@ -162,56 +184,93 @@ func (c *consumerGroup) findClassic(id string, instance *string, generation int3
 	return x, nil
 }
 
-func (m *Machine) syncClassic(g *group, req *kmsg.SyncGroupRequest) synced {
-	x, err := g.consumers.findClassic(req.MemberID, req.InstanceID, req.Generation)
-	if err != nil {
-		return synced{err: err}
+// classicSync serves a SyncGroup at the next flush. If it returns an error, the caller responds with that.
+func (g *consumerGroup) classicSync(c call, req *kmsg.SyncGroupRequest) *kerr.Error {
+	if g.state == dead {
+		return cmp.Or(checkSyncRequest(req), kerr.CoordinatorNotAvailable)
 	}
-	p, offered := x.classic.protocols[0], true
-	if req.Protocol != nil {
-		p, offered = x.classic.offer(*req.Protocol)
-	}
-	if !offered || req.ProtocolType != nil && *req.ProtocolType != consumerProtocol {
-		return synced{err: kerr.InconsistentGroupProtocol}
-	}
-	m.heard(g, x)
-	if x.unsynced {
-		x.unsynced = false
-		m.excuse(x)
-	}
-	if x.epoch != g.generation && x.progress != unrevoked {
-		m.expect(x)
-		return synced{err: kerr.RebalanceInProgress}
-	}
-	return synced{kind: g.kindOrNil(), name: &p.name, assignment: m.topics.classicAssignment(x.assigned, p.metadata)}
-}
-
-func (m *Machine) beatClassic(g *group, req *kmsg.HeartbeatRequest) *kerr.Error {
-	c := g.consumers
-	x, err := c.findClassic(req.MemberID, req.InstanceID, req.Generation)
-	if err != nil {
-		return err
-	}
-	awaited := func(p partitionID) bool { return !c.free(p) && !x.assigned.has(p) }
-	if x.epoch != g.generation || x.progress == unrevoked || x.progress == unreleased && !slices.ContainsFunc(x.target, awaited) {
-		m.expect(x)
-		return kerr.RebalanceInProgress
-	}
+	g.respondAfterFlush(c, func() kmsg.Response { return g.syncResponse(req) })
 	return nil
 }
 
-// removeConsumers serves LeaveGroup, with which administrators remove members of either protocol.
-func (m *Machine) removeConsumers(g *group, who []kmsg.LeaveGroupRequestMember) []*kerr.Error {
-	outcomes := make([]*kerr.Error, len(who))
-	for i, l := range who {
-		switch x, err := g.consumers.find(l.MemberID, l.InstanceID); {
-		case err == nil, err == kerr.FencedInstanceID && l.MemberID == "":
-			m.dismiss(g, x)
-		case g.pending[l.MemberID] != nil:
-			m.forgetPending(g, l.MemberID)
-		default:
-			outcomes[i] = err
-		}
+// syncResponse applies a SyncGroup, and returns the member's assignment. If the group has a newer epoch
+// and the member has nothing to release first, the member must join again instead.
+func (g *consumerGroup) syncResponse(req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
+	x, err := g.findClassic(req.MemberID, req.InstanceID, req.Generation)
+	if err != nil {
+		return syncError(err)
 	}
-	return outcomes
+	name := x.classic.protocols[0].name
+	if req.Protocol != nil {
+		name = *req.Protocol
+	}
+	offer, offered := x.classic.offer(name)
+	otherType := req.ProtocolType != nil && *req.ProtocolType != consumerProtocol
+	if !offered || otherType {
+		return syncError(kerr.InconsistentGroupProtocol)
+	}
+	g.renewSession(x)
+	if x.unsynced {
+		x.unsynced = false
+		g.stopDeadline(x)
+	}
+	if x.epoch != g.generation && x.progress != unrevoked {
+		g.startDeadline(x)
+		return syncError(kerr.RebalanceInProgress)
+	}
+	return &kmsg.SyncGroupResponse{
+		ProtocolType:     new(consumerProtocol),
+		Protocol:         new(offer.name),
+		MemberAssignment: g.m.topics.classicAssignment(x.assigned, offer.metadata),
+	}
+}
+
+// classicHeartbeat renews the sender's session at once. After the next flush, it responds with
+// REBALANCE_IN_PROGRESS if the member must join again.
+func (g *consumerGroup) classicHeartbeat(c call, req *kmsg.HeartbeatRequest) {
+	if g.state == dead {
+		g.m.reply(c.waiter, Refuse(req, kerr.CoordinatorNotAvailable))
+		return
+	}
+	if x, err := g.findClassic(req.MemberID, req.InstanceID, req.Generation); err == nil {
+		g.renewSession(x)
+	}
+	g.respondAfterFlush(c, func() kmsg.Response {
+		x, err := g.findClassic(req.MemberID, req.InstanceID, req.Generation)
+		if err == nil && g.mustRejoin(x) {
+			g.startDeadline(x)
+			err = kerr.RebalanceInProgress
+		}
+		return &kmsg.HeartbeatResponse{ErrorCode: code(err)}
+	})
+}
+
+// mustRejoin reports whether a classic member's next JoinGroup would take it a step towards its target.
+func (g *consumerGroup) mustRejoin(x *consumer) bool {
+	if x.epoch != g.generation || x.progress == unrevoked {
+		return true
+	}
+	ownedByAnother := func(p partitionID) bool { return !g.isFree(p) && !x.assigned.has(p) }
+	return x.progress == unreleased && !slices.ContainsFunc(x.target, ownedByAnother)
+}
+
+// classicLeave serves a LeaveGroup. Administrators use it to remove members of either protocol, and may
+// name a static member by its instance id alone.
+func (g *consumerGroup) classicLeave(c call, req *kmsg.LeaveGroupRequest) {
+	if g.state == dead {
+		g.m.reply(c.waiter, Refuse(req, kerr.CoordinatorNotAvailable))
+		return
+	}
+	resp := leaveResponse(req, func(named kmsg.LeaveGroupRequestMember) *kerr.Error {
+		switch x, err := g.find(named.MemberID, named.InstanceID); {
+		case err == nil, err == kerr.FencedInstanceID && named.MemberID == "":
+			g.removeAndReassign(x)
+		case g.pendingIDs[named.MemberID] != nil:
+			g.forgetPendingID(named.MemberID)
+		default:
+			return err
+		}
+		return nil
+	})
+	g.respondAfterFlush(c, func() kmsg.Response { return resp })
 }

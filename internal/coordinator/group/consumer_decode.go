@@ -2,9 +2,19 @@ package group
 
 import (
 	"bytes"
-	"fmt"
 	"time"
 )
+
+// consumerFormats are the records of a consumer group (consumer_record.go).
+var consumerFormats = map[int16]recordFormat{
+	keyEpoch:       {decode: decodeEpoch},
+	keyTopics:      {decode: func(*reader) any { return nil }},
+	keyMember:      {named: true, decode: decodeConsumer},
+	keyTargetEpoch: {decode: decodeEpoch},
+	keyTarget:      {named: true, decode: decodeTarget},
+	keyCurrent:     {named: true, decode: decodeCurrent},
+	keyPattern:     {named: true, decode: decodePattern},
+}
 
 // storedEpoch is the value of keyEpoch, with the hash, or of keyTargetEpoch, with the time.
 type storedEpoch struct {
@@ -24,7 +34,7 @@ type storedCurrent struct {
 	epoch, previous    int32
 	progress           progress
 	assigned, revoking partitionSet
-	since              map[partitionID]int32
+	since              map[partitionID]int32 // the epoch in which the member got each of them
 }
 
 // storedPattern is the value of keyPattern.
@@ -33,67 +43,78 @@ type storedPattern struct {
 	resolved time.Time
 }
 
-// readConsumerValue decodes the value of a key of a KIP-848 or share group. That of keyTarget is a
-// partitionSet, and that of keyTopics is not read.
-func readConsumerValue(kind int16, value []byte) (v any, err error) {
-	r := reader{src: value, flexible: true}
-	if version := r.int16(); version != 0 {
-		return nil, fmt.Errorf("value has version %d, and only 0 is known", version)
-	}
-	switch kind {
-	case keyShareMember, keyShareEpoch, keyShareCurrent, keyShareLedger:
-		v = r.shareValue(kind)
-	case keyEpoch, keyTargetEpoch, keyShareTargetEpoch:
-		e := storedEpoch{epoch: r.int32()}
-		r.tag(func(r *reader) { e.tagged = r.int64() })
-		v = e
-	case keyMember:
-		v = r.consumer()
-	case keyTarget, keyShareTarget:
-		v = r.partitions(nil, 0)
-		r.tags(nil)
-	case keyCurrent:
-		c := storedCurrent{epoch: r.int32(), previous: r.int32(), since: make(map[partitionID]int32)}
-		if b := r.take(1); b != nil {
-			c.progress = progress(b[0])
-		}
-		c.assigned, c.revoking = r.partitions(c.since, c.epoch), r.partitions(c.since, c.epoch)
-		r.tags(nil)
-		v = c
-	case keyPattern:
-		topics, _, at := r.strings(), r.int64(), r.int64()
-		r.tags(nil)
-		v = storedPattern{sortedNames(topics), time.UnixMilli(at)}
-	}
-	return v, r.err
+// decodeEpoch returns a storedEpoch.
+func decodeEpoch(r *reader) any {
+	stored := storedEpoch{epoch: r.int32()}
+	r.tag(func(r *reader) { stored.tagged = r.int64() })
+	return stored
 }
 
-func (r *reader) consumer() (x storedMember) {
-	x.instance, x.rack, x.client.ID, x.client.Host = r.string(), r.string(), r.string(), r.string()
-	x.names, x.regex = sortedNames(r.strings()), r.string()
-	x.rebalanceTimeout, x.assignor = millis(r.int32()), r.string()
-	r.tag(func(r *reader) {
-		if present := r.take(1); present == nil || int8(present[0]) <= 0 {
-			return
-		}
-		x.classic = &classicProfile{sessionTimeout: millis(r.int32())}
-		n := r.count(3)
-		if n == 0 {
-			r.take(-1)
-		}
-		for ; n > 0 && r.err == nil; n-- {
-			x.classic.protocols = append(x.classic.protocols, protocol{r.string(), bytes.Clone(r.bytes())})
-			r.tags(nil)
-		}
+// decodeConsumer returns a storedMember.
+func decodeConsumer(r *reader) any {
+	var stored storedMember
+	stored.instance = r.string()
+	stored.rack = r.string()
+	stored.client.ID = r.string()
+	stored.client.Host = r.string()
+	stored.names = sortedNames(r.strings())
+	stored.regex = r.string()
+	stored.rebalanceTimeout = millis(r.int32())
+	stored.assignor = r.string()
+	r.tag(func(r *reader) { stored.classic = decodeClassicProfile(r) })
+	return stored
+}
+
+// decodeClassicProfile returns nil if the structure is null. One without protocols is an error in r.
+func decodeClassicProfile(r *reader) *classicProfile {
+	const minProtocolBytes = 3
+	if present := r.int8() > 0; !present {
+		return nil
+	}
+	p := &classicProfile{sessionTimeout: millis(r.int32())}
+	for n := r.count(minProtocolBytes); n > 0 && r.err == nil; n-- {
+		p.protocols = append(p.protocols, protocol{name: r.string(), metadata: bytes.Clone(r.bytes())})
 		r.tags(nil)
-	})
-	return x
+	}
+	if len(p.protocols) == 0 {
+		r.fail()
+	}
+	r.tags(nil)
+	return p
+}
+
+// decodeTarget returns a partitionSet.
+func decodeTarget(r *reader) any {
+	target := r.partitions(nil, 0)
+	r.tags(nil)
+	return target
+}
+
+// decodeCurrent returns a storedCurrent.
+func decodeCurrent(r *reader) any {
+	stored := storedCurrent{since: make(map[partitionID]int32)}
+	stored.epoch = r.int32()
+	stored.previous = r.int32()
+	stored.progress = progress(r.int8())
+	stored.assigned = r.partitions(stored.since, stored.epoch)
+	stored.revoking = r.partitions(stored.since, stored.epoch)
+	r.tags(nil)
+	return stored
+}
+
+// decodePattern returns a storedPattern.
+func decodePattern(r *reader) any {
+	topics := r.strings()
+	r.int64() // the version of Kafka's metadata
+	resolved := r.int64()
+	r.tags(nil)
+	return storedPattern{topics: sortedNames(topics), resolved: time.UnixMilli(resolved)}
 }
 
 // partitions also notes their epochs in since, unless that is nil. Those without one get epoch.
 func (r *reader) partitions(since map[partitionID]int32, epoch int32) partitionSet {
 	var list []partitionID
-	for n := r.count(18); n > 0 && r.err == nil; n-- {
+	for n := r.count(minTopicBytes); n > 0 && r.err == nil; n-- {
 		topic, indexes := r.uuid(), r.int32s()
 		var epochs []int32
 		r.tag(func(r *reader) { epochs = r.int32s() })

@@ -17,7 +17,7 @@ func FuzzLoadConsumer(f *testing.F) {
 		f.Add(r.Key, r.Value)
 		f.Add(r.Key, []byte(nil))
 	}
-	f.Add(consumerKey(keyTopics, "g"), []byte{0, 0, 1, 0})
+	f.Add(recordKey(keyTopics, "g"), []byte{0, 0, 1, 0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		r := newRig(t, ConsumerConfig{})
 		if New(r.cfg).Load(Record{key, value}, epoch) != nil {

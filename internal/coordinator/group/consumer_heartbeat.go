@@ -1,10 +1,8 @@
 package group
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,8 +23,6 @@ const (
 	// settleTime is how long a member that needs it keeps a new assignment. It is the default of
 	// Kafka's group.consumer.assignment.interval.ms.
 	settleTime = time.Second
-	// maxSubscription bounds the bytes of a member's subscription, so that its record can be stored.
-	maxSubscription = 512 << 10
 )
 
 // ConsumerHeartbeat is ConsumerGroupHeartbeat for Handle.
@@ -39,245 +35,138 @@ type ConsumerHeartbeat struct {
 	Settles bool
 }
 
+// subscribes reports whether the heartbeat has topic names or a regular expression.
 func (req ConsumerHeartbeat) subscribes() bool {
 	return req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 }
 
-// failure is an error with a message for the client.
-type failure struct {
-	code    *kerr.Error
-	message string
+// isComplete reports whether the heartbeat has all fields, as a client sends it after a lost response.
+func (req ConsumerHeartbeat) isComplete() bool {
+	return req.RebalanceTimeoutMillis != -1 && req.Topics != nil && req.subscribes()
 }
 
-func fail(code *kerr.Error, format string, args ...any) *failure {
-	return &failure{code, fmt.Sprintf(format, args...)}
-}
-
-func (f *failure) response() kmsg.Response {
-	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	resp.ErrorCode, resp.ErrorMessage = f.code.Code, &f.message
-	return resp
-}
-
-func unknownConsumer(group, id string) *failure {
-	return fail(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
-}
-
-func (m *Machine) consumerHeartbeat(c call, req ConsumerHeartbeat) {
-	if f := m.takeHeartbeat(c, req); f != nil {
-		m.reply(c.waiter, f.response())
+// report returns the partitions that the sender says it owns.
+func (req ConsumerHeartbeat) report() report {
+	var owned []partitionID
+	for _, t := range req.Topics {
+		for _, index := range t.Partitions {
+			owned = append(owned, partitionID{topic: t.TopicID, index: index})
+		}
 	}
+	return report{given: req.Topics != nil, owned: setOf(owned)}
 }
 
-// takeHeartbeat changes nothing if it fails.
-func (m *Machine) takeHeartbeat(c call, req ConsumerHeartbeat) *failure {
-	g := m.groups[req.Group]
-	if f := m.checkHeartbeat(g, c.client, req); f != nil {
-		return f
+// consumerResponse returns the failure as the response to a ConsumerGroupHeartbeat.
+func (f *failure) consumerResponse() kmsg.Response {
+	return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: f.code.Code, ErrorMessage: &f.message}
+}
+
+// isStatic reports whether the group has a member with that id and an instance id.
+func (g *consumerGroup) isStatic(id string) bool {
+	x := g.members[id]
+	return x != nil && x.instance != ""
+}
+
+// heartbeat applies a valid heartbeat, and responds after the next flush. compiled is its regular
+// expression, if it has one. After a failure nothing has changed, and the caller responds.
+func (g *consumerGroup) heartbeat(c call, req ConsumerHeartbeat, compiled *regexp.Regexp) *failure {
+	var x *consumer
+	var f *failure
+	if req.MemberEpoch == epochJoin {
+		x, f = g.join(c.client, req)
+	} else {
+		x, f = g.findSender(req)
 	}
-	re, f := newPatternOf(g, req)
 	if f != nil {
 		return f
 	}
-	var x *consumer
-	if req.MemberEpoch == epochJoin {
-		g, x, f = m.joinConsumer(g, c.client, req)
-	} else {
-		x, f = findConsumer(g, req)
-	}
-	switch {
-	case f != nil:
-		return f
-	case req.MemberEpoch < 0:
-		m.leaveConsumer(g, x, c, req.MemberEpoch)
+	if req.MemberEpoch < 0 {
+		g.leave(x, c, req.MemberEpoch)
 		return nil
 	}
-	r := reportOf(req)
-	if f := x.checkEpoch(req.MemberEpoch, r); f != nil {
+	owns := req.report()
+	if f := x.checkEpoch(req.MemberEpoch, owns); f != nil {
 		return f
 	}
 	x.previous = req.MemberEpoch
-	m.updateConsumer(g, x, c.client, req, re)
-	m.heard(g, x)
-	g.answerLater(c, func() kmsg.Response { return m.heartbeatResponse(g, x, req, r) })
+	g.updateProfile(x, c.client, req)
+	g.updateSubscription(x, req, compiled)
+	g.renewSession(x)
+	g.respondAfterFlush(c, func() kmsg.Response { return g.heartbeatResponse(x, req, owns) })
 	return nil
 }
 
-// checkHeartbeat checks the request itself.
-func (m *Machine) checkHeartbeat(g *group, c Client, req ConsumerHeartbeat) *failure {
-	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
-	invalid := func(message string) *failure { return &failure{kerr.InvalidRequest, message} }
-	joins := req.MemberEpoch == epochJoin
-	switch {
-	case blank(&req.MemberID) && (req.Version >= 1 || !joins):
-		return invalid("MemberId can't be empty.")
-	case blank(&req.Group):
-		return invalid("GroupId can't be empty.")
-	case blank(req.InstanceID):
-		return invalid("InstanceId can't be empty.")
-	case blank(req.RackID):
-		return invalid("RackId can't be empty.")
-	case joins && req.RebalanceTimeoutMillis == -1 && req.Topics == nil && req.subscribes():
-		// librdkafka sends this if it left the group during a revocation and subscribes again.
-		// INVALID_REQUEST would be fatal to it.
-		return fail(kerr.FencedMemberEpoch, "The member has left the group, and must rejoin with all fields.")
-	case joins && req.RebalanceTimeoutMillis == -1:
-		return invalid("RebalanceTimeoutMs must be provided in first request.")
-	case joins && (req.Topics == nil || len(req.Topics) > 0):
-		return invalid("TopicPartitions must be empty when (re-)joining.")
-	case joins && !req.subscribes():
-		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
-	case req.MemberEpoch == epochStaticLeave && req.InstanceID == nil && !g.hasStaticConsumer(req.MemberID): // franz-go omits it
-		return invalid("InstanceId can't be null.")
-	case req.MemberEpoch < epochStaticLeave:
-		return invalid("MemberEpoch is invalid.")
-	case req.ServerAssignor != nil && !slices.Contains(m.cfg.Consumer.Assignors, *req.ServerAssignor):
-		return fail(kerr.UnsupportedAssignor, "ServerAssignor %.100s is not supported. Supported assignors: %s.",
-			*req.ServerAssignor, strings.Join(m.cfg.Consumer.Assignors, ", "))
-	case g != nil && g.state == dead:
-		return fail(kerr.CoordinatorNotAvailable, "The group is being deleted.")
-	}
-	longest, size := 0, 0
-	for _, s := range []string{req.Group, req.MemberID, c.ID, c.Host, orEmpty(req.InstanceID), orEmpty(req.RackID), orEmpty(req.SubscribedTopicRegex)} {
-		longest = max(longest, len(s))
-	}
-	for _, name := range req.SubscribedTopicNames {
-		longest, size = max(longest, len(name)), size+len(name)+2
-	}
-	switch {
-	case longest > maxName:
-		return fail(kerr.InvalidRequest, "A name or regular expression has %d bytes; at most %d are allowed.", longest, maxName)
-	case size > maxSubscription:
-		return fail(kerr.InvalidRequest, "The topic names have %d bytes; at most %d are allowed. Subscribe to a regular expression.", size, maxSubscription)
-	}
-	return nil
-}
-
-func (g *group) hasStaticConsumer(id string) bool {
-	return g != nil && g.consumers != nil && g.consumers.members[id] != nil && g.consumers.members[id].instance != ""
-}
-
-// newPatternOf compiles the request's regular expression, unless the group has done so.
-func newPatternOf(g *group, req ConsumerHeartbeat) (*regexp.Regexp, *failure) {
-	text := orEmpty(req.SubscribedTopicRegex)
-	if text == "" {
-		return nil, nil
-	}
-	if g != nil && g.consumers != nil && g.consumers.patterns[text] != nil {
-		return g.consumers.patterns[text].re, nil
-	}
-	re, err := compilePattern(text)
-	if err != nil {
-		return nil, fail(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%.200s` is not a valid regular expression: %.300v.", text, err)
-	}
-	return re, nil
-}
-
-// findConsumer returns the member that sent a heartbeat other than its first.
-func findConsumer(g *group, req ConsumerHeartbeat) (*consumer, *failure) {
-	switch {
-	case g == nil:
-		return nil, fail(kerr.GroupIDNotFound, "Consumer group %s not found.", req.Group)
-	case g.consumers == nil && req.MemberEpoch < 0:
-		return nil, fail(kerr.GroupIDNotFound, "Group %s is not a consumer group.", req.Group)
-	case g.consumers == nil: // it was converted when this member expired, which may join again
-		return nil, unknownConsumer(req.Group, req.MemberID)
-	}
-	x, err := g.consumers.find(req.MemberID, req.InstanceID)
+// findSender returns the member that sent a heartbeat other than its first.
+func (g *consumerGroup) findSender(req ConsumerHeartbeat) (*consumer, *failure) {
+	x, err := g.find(req.MemberID, req.InstanceID)
 	switch {
 	case err == kerr.FencedInstanceID:
 		return nil, fail(err, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, x.id)
 	case err != nil || x.classic != nil:
-		return nil, unknownConsumer(req.Group, req.MemberID)
+		return nil, unknownMember(req.Group, req.MemberID)
 	}
 	return x, nil
 }
 
-// find returns the member with an id. With FENCED_INSTANCE_ID it returns who has the instance id.
-func (c *consumerGroup) find(id string, instance *string) (*consumer, *kerr.Error) {
-	x := c.members[id]
-	if orEmpty(instance) != "" {
-		x = c.static[*instance]
-	}
-	switch {
-	case x == nil:
-		return nil, kerr.UnknownMemberID
-	case x.id != id:
-		return x, kerr.FencedInstanceID
-	}
-	return x, nil
-}
-
-// joinConsumer finds or makes the group and the member for a heartbeat with epoch 0.
-func (m *Machine) joinConsumer(g *group, client Client, req ConsumerHeartbeat) (*group, *consumer, *failure) {
-	if g == nil {
-		g = m.open(req.Group)
-	}
+// join returns the member for a heartbeat with epoch 0. That is a known member which starts over, the
+// replacement of a static member, or a new one.
+func (g *consumerGroup) join(client Client, req ConsumerHeartbeat) (*consumer, *failure) {
+	id := req.MemberID
 	instance := orEmpty(req.InstanceID)
-	if g.consumers == nil {
-		if f := m.upgrade(g, instance); f != nil {
-			return nil, nil, f
-		}
+	known := g.members[id]
+	holder := g.static[instance]
+	if holder != nil && holder != known && !holder.isReplaceable() {
+		return nil, fail(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, instance, holder.id)
 	}
-	c, id := g.consumers, req.MemberID
-	x, old := c.members[id], c.static[instance]
-	switch {
-	case old != nil && old != x && old.classic == nil && old.epoch != epochStaticLeave:
-		return nil, nil, fail(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, instance, old.id)
-	case x == nil && old == nil && len(c.members) >= m.cfg.Consumer.MaxSize:
-		return nil, nil, fail(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", m.cfg.Consumer.MaxSize)
-	case strings.TrimSpace(id) == "":
-		id, x = m.newID(client.ID), nil
-	case x != nil && x.instance != instance:
-		m.dismiss(g, x)
-		x = nil
+	if known == nil && holder == nil && g.isFull() {
+		return nil, consumerGroupFull(g.m.cfg.Consumer.MaxSize)
 	}
 	switch {
-	case x != nil: // it was fenced, or its first response was lost: it owns nothing
-		c.step(x, epochJoin, reconciled)
-		c.hold(x, nil, nil)
-		m.excuse(x)
-	case old != nil:
-		x = m.succeed(g, old, id)
-	default:
-		x = m.addConsumer(g, id, instance)
-		c.review = always
+	case isBlank(&id):
+		id = g.m.newMemberID(client.ID)
+	case known != nil && known.instance == instance: // it was fenced, or its first response was lost: it owns nothing
+		g.setProgress(known, epochJoin, reconciled)
+		g.setPartitions(known, nil, nil)
+		g.stopDeadline(known)
+		return known, nil
+	case known != nil:
+		g.removeAndReassign(known)
 	}
-	return g, x, nil
+	if holder != nil {
+		return g.replaceStatic(holder, id), nil
+	}
+	g.review = always
+	return g.add(id, instance), nil
 }
 
-// leaveConsumer removes a member, or keeps the place of a static one until its session ends.
-func (m *Machine) leaveConsumer(g *group, x *consumer, c call, epoch int32) {
+// isReplaceable reports whether another client may take a static member's instance id. A classic member
+// never says that it has stopped.
+func (x *consumer) isReplaceable() bool { return x.classic != nil || x.epoch == epochStaticLeave }
+
+func consumerGroupFull(maxSize int) *failure {
+	return fail(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", maxSize)
+}
+
+// leave removes a member. With epochStaticLeave it keeps the member and its target until its session ends.
+func (g *consumerGroup) leave(x *consumer, c call, epoch int32) {
 	if epoch == epochStaticLeave {
 		kept, _ := x.assigned.split(x.target.has)
-		g.consumers.step(x, epochStaticLeave, reconciled)
-		g.consumers.hold(x, kept, nil)
-		m.excuse(x)
+		g.setProgress(x, epochStaticLeave, reconciled)
+		g.setPartitions(x, kept, nil)
+		g.stopDeadline(x)
 	} else {
-		m.dismiss(g, x)
+		g.removeAndReassign(x)
 	}
-	g.answerLater(c, func() kmsg.Response {
-		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-		resp.MemberID, resp.MemberEpoch = new(x.id), epoch
-		return resp
-	})
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: new(x.id), MemberEpoch: epoch}
+	g.respondAfterFlush(c, func() kmsg.Response { return resp })
 }
 
-func reportOf(req ConsumerHeartbeat) report {
-	var owned []partitionID
-	for _, t := range req.Topics {
-		for _, index := range t.Partitions {
-			owned = append(owned, partitionID{t.TopicID, index})
-		}
-	}
-	return report{req.Topics != nil, setOf(owned)}
-}
-
-// checkEpoch also accepts the previous epoch of a member that claims only its own partitions,
-// because the response with the present one may have been lost.
-func (x *consumer) checkEpoch(epoch int32, r report) *failure {
+// checkEpoch accepts the member's epoch. It also accepts the previous one if the member claims only its
+// own partitions, because the response with the present epoch may have been lost.
+func (x *consumer) checkEpoch(epoch int32, owns report) *failure {
 	foreign := func(p partitionID) bool { return !x.assigned.has(p) && !x.revoking.has(p) }
-	if epoch == x.epoch || epoch == x.previous && x.epoch > 0 && !slices.ContainsFunc(r.owned, foreign) {
+	missedResponse := epoch == x.previous && x.epoch > 0
+	if epoch == x.epoch || missedResponse && !slices.ContainsFunc(owns.owned, foreign) {
 		return nil
 	}
 	relation := "smaller"
@@ -288,12 +177,11 @@ func (x *consumer) checkEpoch(epoch int32, r report) *failure {
 		"The member must abandon all its partitions and rejoin.", relation, epoch, x.epoch)
 }
 
-// updateConsumer takes in what a heartbeat says of its member.
-func (m *Machine) updateConsumer(g *group, x *consumer, client Client, req ConsumerHeartbeat, re *regexp.Regexp) {
-	c, p := g.consumers, x.profile
-	names, regex := x.subscription.names, x.subscription.regex()
-	if req.MemberEpoch == epochJoin { // a first heartbeat says all, also that of a successor
-		p, names, regex = profile{instance: x.instance}, nil, ""
+// updateProfile applies the fields that a heartbeat has. A first heartbeat also clears those that it lacks.
+func (g *consumerGroup) updateProfile(x *consumer, client Client, req ConsumerHeartbeat) {
+	p := x.profile
+	if req.MemberEpoch == epochJoin {
+		p = profile{instance: x.instance}
 	}
 	p.client = client
 	if req.RackID != nil {
@@ -305,51 +193,62 @@ func (m *Machine) updateConsumer(g *group, x *consumer, client Client, req Consu
 	if req.RebalanceTimeoutMillis != -1 {
 		p.rebalanceTimeout = millis(req.RebalanceTimeoutMillis)
 	}
-	c.setProfile(x, p)
+	g.setProfile(x, p)
+}
+
+// updateSubscription is updateProfile for the topic names and the regular expression. It also resolves that expression.
+func (g *consumerGroup) updateSubscription(x *consumer, req ConsumerHeartbeat, compiled *regexp.Regexp) {
+	var names []string
+	var regex string
+	if req.MemberEpoch != epochJoin {
+		names = x.subscription.names
+		regex = x.subscription.regex()
+	}
 	if req.SubscribedTopicNames != nil {
 		names = sortedNames(req.SubscribedTopicNames)
 	}
 	if req.SubscribedTopicRegex != nil {
 		regex = *req.SubscribedTopicRegex
 	}
-	if req.subscribes() && c.subscribe(x, names, regex, re) {
-		if c.review = always; len(names) > 0 {
+	if req.subscribes() && g.setSubscription(x, names, regex, compiled) {
+		g.review = always
+		if len(names) > 0 {
 			return // as in Kafka, named topics are assigned a heartbeat before the matches of a new pattern
 		}
 	}
-	m.resolve(c, x.subscription.pattern, req.Sees)
+	g.resolve(x.subscription.pattern, req.Sees)
 }
 
-// heartbeatResponse reconciles the member. The assignment is repeated until the member confirms it.
-func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat, r report) kmsg.Response {
-	if g.consumers.members[x.id] != x || x.epoch == epochStaticLeave { // by a later request of the same flush
-		return unknownConsumer(g.name, x.id).response()
+// heartbeatResponse reconciles the member during a flush. The assignment is repeated until the member confirms it.
+func (g *consumerGroup) heartbeatResponse(x *consumer, req ConsumerHeartbeat, owns report) kmsg.Response {
+	if g.members[x.id] != x || x.epoch == epochStaticLeave { // it has left by a later request of the same flush
+		return unknownMember(g.name, x.id).consumerResponse()
 	}
-	released := !r.mayOwn(x.revoking)
-	settling := req.Settles && x.progress == reconciled && x.epoch != epochJoin && x.epoch != g.generation && m.now.Before(x.settled)
-	if before := x.epoch; !settling {
-		if g.reconcile(x, r); x.epoch != before {
-			x.settled = m.now.Add(settleTime)
+	if !owns.mayOwn(x.revoking) {
+		g.stopDeadline(x)
+	}
+	settling := req.Settles && g.isSettling(x)
+	if !settling {
+		epochBefore := x.epoch
+		g.reconcile(x, owns)
+		if x.epoch != epochBefore {
+			x.settled = g.m.now.Add(settleTime)
 		}
 	}
-	if released {
-		m.excuse(x)
-	}
 	if x.progress == unrevoked {
-		m.expect(x)
+		g.startDeadline(x)
 	}
-	if r.given {
-		x.confirmed = slices.Equal(r.owned, x.assigned)
+	if owns.given {
+		x.confirmed = slices.Equal(owns.owned, x.assigned)
 	}
-	interval := m.cfg.Consumer.timingOf(g.name).HeartbeatInterval
+
+	interval := g.timing().HeartbeatInterval
 	if settling || x.progress == unreleased {
 		interval = min(interval, awaitingInterval)
 	}
-	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = new(x.id), x.epoch, int32(interval.Milliseconds())
-	full := req.RebalanceTimeoutMillis != -1 && r.given && req.subscribes()
-	if full || !x.confirmed {
-		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: new(x.id), MemberEpoch: x.epoch, HeartbeatIntervalMillis: int32(interval.Milliseconds())}
+	if req.isComplete() || !x.confirmed {
+		resp.Assignment = new(kmsg.ConsumerGroupHeartbeatResponseAssignment)
 		for topic, indexes := range x.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: topic, Partitions: indexes})
 		}
@@ -357,20 +256,8 @@ func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat
 	return resp
 }
 
-func sortedNames(names []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
-func orNull(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
+// isSettling reports whether a newer epoch waits for a member that got its own less than settleTime ago.
+func (g *consumerGroup) isSettling(x *consumer) bool {
+	hasOlderEpoch := x.epoch != epochJoin && x.epoch != g.generation
+	return hasOlderEpoch && x.progress == reconciled && g.m.now.Before(x.settled)
 }

@@ -1,173 +1,89 @@
 package group
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-)
+import "slices"
 
-// stagedKey is a key of a KIP-848 group, without the group.
-type stagedKey struct {
-	kind int16
-	name string // of the member or regular expression
-}
+// restoreConsumerGroup implements stagedType.restore. It uses all records, because its first flush
+// deletes those that belong to no member.
+func restoreConsumerGroup(core *group, records staged) {
+	g := newConsumerGroup(core)
+	epoch := records.take[storedEpoch](keyEpoch, "")
+	targetEpoch := records.take[storedEpoch](keyTargetEpoch, "")
+	g.generation = max(epoch.epoch, 0)
+	g.inputs = epoch.tagged
+	g.changed = max(targetEpoch.tagged, 0)
 
-// staged has the last value of each key of a KIP-848 group while the log is read. The group is
-// built from them at the end, so it does not matter which older records compaction has removed,
-// even while they are read.
-type staged map[stagedKey]any
-
-// stage takes in a record. r is in its key, after the group.
-func (m *Machine) stage(kind int16, group string, r *reader, value []byte) error {
-	key := stagedKey{kind: kind}
-	if key.named() {
-		key.name = r.string()
-	}
-	if r.err != nil {
-		return r.err
-	}
-	if value == nil {
-		if delete(m.staged[group], key); len(m.staged[group]) == 0 {
-			delete(m.staged, group)
-		}
-		return nil
-	}
-	v, err := readConsumerValue(kind, value)
-	if err != nil {
-		return err
-	}
-	if m.staged[group] == nil {
-		m.staged[group] = make(staged)
-	}
-	m.staged[group][key] = v
-	return nil
-}
-
-func (k stagedKey) named() bool {
-	return !slices.Contains([]int16{keyEpoch, keyTopics, keyTargetEpoch, keyShareEpoch, keyShareTargetEpoch, keyShareLedger}, k.kind)
-}
-
-// takeStaged removes a value, and returns it or the zero value.
-func takeStaged[V any](s staged, kind int16, name string) (V, bool) {
-	v, found := s[stagedKey{kind, name}].(V)
-	delete(s, stagedKey{kind, name})
-	return v, found
-}
-
-func (s staged) sorted() []stagedKey {
-	return slices.SortedFunc(maps.Keys(s), func(a, b stagedKey) int {
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
-	})
-}
-
-// keys returns the encoded keys, that of the epoch first.
-func (s staged) keys(group string) (all [][]byte) {
-	for _, k := range s.sorted() {
-		if k.named() {
-			all = append(all, consumerKey(k.kind, group, k.name))
-		} else {
-			all = append(all, consumerKey(k.kind, group))
-		}
-	}
-	return all
-}
-
-// buildStaged makes the KIP-848 and share groups of the log, and deletes the records that a conversion or a
-// removal has left when it was interrupted.
-func (m *Machine) buildStaged() {
-	for _, name := range slices.Sorted(maps.Keys(m.staged)) {
-		g, s := m.loaded(name), m.staged[name]
-		if _, exists := s[stagedKey{kind: keyEpoch}]; exists && !g.logged {
-			m.buildConsumerGroup(g, s)
-			g.consumers.unsaved.stray = s.keys(name)
-			m.settle(g)
+	currents := make(map[*consumer]storedCurrent)
+	for _, id := range records.names(keyMember) {
+		stored := records[stagedKey{kind: keyMember, name: id}].decoded.(storedMember)
+		if id == "" || g.static[stored.instance] != nil {
 			continue
 		}
-		if _, exists := s[stagedKey{kind: keyShareEpoch}]; exists && !g.logged && name != "" {
-			if newShareGroup(m, g).restore(s); len(s) == 0 {
-				m.settle(g)
-				continue
-			}
-		}
-		for _, key := range s.keys(name) {
-			g.out.records = append(g.out.records, Record{Key: key})
-		}
-		m.send(g)
+		x := g.restoreMember(id, records.take[storedMember](keyMember, id))
+		x.target = records.take[partitionSet](keyTarget, id)
+		currents[x] = records.take[storedCurrent](keyCurrent, id)
 	}
-	m.staged = nil
+	for text, p := range g.patterns {
+		stored := records.take[storedPattern](keyPattern, text)
+		p.topics = stored.topics
+		p.resolved = stored.resolved
+	}
+	g.unsaved = unsaved{stray: records.tombstones(g.name)}
+	clear(records)
+	g.restorePartitions(currents)
+
+	g.review = ifTargetsChange // the topics may have changed
+	if targetEpoch.epoch != epoch.epoch || g.generation == 0 {
+		g.review = always // the last flush is incomplete
+	}
+	g.enterTimed(g.stateOfMembers())
 }
 
-// buildConsumerGroup takes from s what belongs to the group.
-func (m *Machine) buildConsumerGroup(g *group, s staged) {
-	c := m.becomeConsumerGroup(g)
-	epoch, _ := takeStaged[storedEpoch](s, keyEpoch, "")
-	targets, _ := takeStaged[storedEpoch](s, keyTargetEpoch, "")
-	g.generation, g.changed, c.inputs = max(epoch.epoch, 0), max(targets.tagged, 0), epoch.tagged
-	currents := make(map[*consumer]storedCurrent)
-	for _, k := range s.sorted() {
-		if stored, ok := s[k].(storedMember); ok && k.name != "" && c.static[stored.instance] == nil {
-			delete(s, k)
-			x := m.restoreConsumer(g, k.name, stored)
-			x.target, _ = takeStaged[partitionSet](s, keyTarget, x.id)
-			currents[x], _ = takeStaged[storedCurrent](s, keyCurrent, x.id)
-		}
-	}
-	for text, p := range c.patterns {
-		stored, _ := takeStaged[storedPattern](s, keyPattern, text)
-		p.topics, p.resolved = stored.topics, stored.resolved
-	}
-	for _, x := range c.members {
-		x.unsaved = 0
-	}
-	c.unsaved = unsaved{}
-	m.restorePartitions(g, currents)
-	// The last flush may be incomplete, and the topics may have changed.
-	if c.review = ifTargetsChange; targets.epoch != epoch.epoch || g.generation == 0 {
-		c.review = always
-	}
-	m.enterConsumerState(g, g.consumerState())
-}
-
-func (m *Machine) restoreConsumer(g *group, id string, stored storedMember) *consumer {
-	c := g.consumers
-	x := m.addConsumer(g, id, stored.instance)
-	c.setProfile(x, stored.profile)
-	c.subscribe(x, stored.names, stored.regex, nil)
+// restoreMember adds a stored member with a fresh session, and without partitions.
+func (g *consumerGroup) restoreMember(id string, stored storedMember) *consumer {
+	x := g.add(id, stored.instance)
+	g.setProfile(x, stored.profile)
+	g.setSubscription(x, stored.names, stored.regex, nil)
 	if p := x.subscription.pattern; p != nil && p.re == nil {
-		p.re, _ = compilePattern(p.text) // without it the stored topics stay
+		p.re, _ = compilePattern(p.text) // if it does not compile, the stored matches stay
 	}
-	m.heard(g, x)
-	x.unheard = true
+	g.renewSession(x)
+	x.session.restored = true
+	x.unsaved = 0
 	return x
 }
 
 // restorePartitions gives each partition one owner. After an incomplete flush the log can have two.
-// The later one got it only after the other had released it.
-func (m *Machine) restorePartitions(g *group, currents map[*consumer]storedCurrent) {
-	c := g.consumers
-	members := c.sorted()
+// The later one wins, because it got the partition only after the other had released it.
+func (g *consumerGroup) restorePartitions(currents map[*consumer]storedCurrent) {
+	members := g.sorted()
 	for _, x := range members {
 		for p, since := range currents[x].since {
-			if o, taken := c.owners[p]; !taken || since > o.since {
-				c.owners[p] = ownership{x, since}
+			if g.isFree(p) || since > g.owners[p].since {
+				g.owners[p] = ownership{member: x, since: since}
 			}
 		}
 	}
 	for _, x := range members {
-		stored := currents[x]
-		own := func(p partitionID) bool { return c.owners[p].member == x }
-		x.epoch, x.previous, x.progress = stored.epoch, stored.previous, stored.progress
-		x.assigned, _ = stored.assigned.split(own)
-		x.revoking, _ = stored.revoking.split(func(p partitionID) bool { return own(p) && !x.assigned.has(p) })
-		if len(x.assigned)+len(x.revoking) < len(stored.since) {
-			c.changed(x, currentRecord)
-		}
-		if x.progress == reconciled && x.epoch == g.generation && !slices.Equal(x.assigned, x.target) {
-			x.progress = unreleased
-		}
-		if len(x.revoking) > 0 {
-			x.progress = unrevoked
-			m.expect(x)
-		}
+		g.restoreProgress(x, currents[x])
+	}
+}
+
+// restoreProgress gives a member its stored epochs, and those of its stored partitions that it still owns.
+func (g *consumerGroup) restoreProgress(x *consumer, stored storedCurrent) {
+	owns := func(p partitionID) bool { return g.owners[p].member == x }
+	x.epoch = stored.epoch
+	x.previous = stored.previous
+	x.progress = stored.progress
+	x.assigned, _ = stored.assigned.split(owns)
+	x.revoking, _ = stored.revoking.split(func(p partitionID) bool { return owns(p) && !x.assigned.has(p) })
+	if len(x.assigned)+len(x.revoking) < len(stored.since) { // it has lost some to a later owner
+		g.markUnsaved(x, currentRecord)
+	}
+	switch {
+	case len(x.revoking) > 0:
+		x.progress = unrevoked
+		g.startDeadline(x)
+	case g.isUpToDate(x) && !slices.Equal(x.assigned, x.target):
+		x.progress = unreleased
 	}
 }

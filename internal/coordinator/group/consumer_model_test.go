@@ -205,8 +205,8 @@ func (s *sim) timedEffects(event func() Effects, tick bool) {
 }
 
 func (s *sim) isMember(id string) bool {
-	g := s.m.groups["g"]
-	return g != nil && (g.members[id] != nil || g.consumers != nil && g.consumers.members[id] != nil)
+	g := s.m.membershipOf("g")
+	return g != nil && slices.ContainsFunc(g.sessions(s.now), func(x memberSession) bool { return x.Member == id })
 }
 
 func (s *sim) effects(fx Effects) {
@@ -310,50 +310,49 @@ func (s *sim) check() {
 			s.fatalf("group in state %v: %v", g.state, err)
 		}
 		want.Groups[g.state]++
-		want.Members += len(g.order) + len(g.sortedConsumers())
-		if g.consumers != nil {
+		want.Members += g.membership.memberCount()
+		if g.membership.groupType() == consumerType {
 			want.ConsumerGroups++
 		}
 	}
-	if have := s.m.stats; have.Groups != want.Groups || have.Members != want.Members || have.ConsumerGroups != want.ConsumerGroups {
+	if have := s.m.Stats(); have.Groups != want.Groups || have.Members != want.Members || have.ConsumerGroups != want.ConsumerGroups {
 		s.fatalf("counted %+v, there are %+v", have, want)
 	}
 }
 
 // consistentConsumers checks a KIP-848 group against itself.
-func consistentConsumers(g *group) error {
-	c := g.consumers
+func consistentConsumers(g *consumerGroup) error {
 	held, classics, static := 0, 0, 0
 	users := make(map[*subscription]int)
-	for id, x := range c.members {
+	for id, x := range g.members {
 		for _, p := range slices.Concat(x.assigned, x.revoking) {
-			if held++; c.owners[p].member != x {
+			if held++; g.owners[p].member != x {
 				return fmt.Errorf("%s holds a partition that is not its own", id)
 			}
 		}
 		if users[x.subscription]++; x.classic != nil {
 			classics++
 		}
-		if x.instance != "" && c.static[x.instance] == x {
+		if x.instance != "" && g.static[x.instance] == x {
 			static++
 		}
-		if x.session.pos == 0 && !x.silent || x.classic == nil && len(x.revoking) > 0 && x.deadline.pos == 0 && !x.late {
+		if x.session.pos == 0 && !x.sessionExpired || x.classic == nil && len(x.revoking) > 0 && x.deadline.pos == 0 && !x.deadlineMissed {
 			return fmt.Errorf("nothing bounds the time of %s", id)
 		}
 	}
-	for _, s := range c.subscriptions {
-		if users[s] != s.members || s.pattern != c.patterns[s.regex()] {
+	for _, s := range g.subscriptions {
+		if users[s] != s.members || s.pattern != g.patterns[s.regex()] {
 			return fmt.Errorf("subscription %q has %d members", s.key, users[s])
 		}
 	}
 	switch {
-	case held != len(c.owners), classics != c.classics, static != len(c.static), len(users) != len(c.subscriptions):
+	case held != len(g.owners), classics != g.classics, static != len(g.static), len(users) != len(g.subscriptions):
 		return fmt.Errorf("it has %d partitions, %d classic and %d static members, %d subscriptions", held, classics, static, len(users))
-	case len(g.order) > 0 || g.join.pos != 0 || g.sync.pos != 0 || len(c.answers) > 0:
-		return fmt.Errorf("it has classic members, phases or unanswered requests")
-	case g.state != dead && g.state != g.consumerState():
-		return fmt.Errorf("its members say %v", g.consumerState())
-	case !g.out.busy() && g.state != dead && (c.review != never || c.overdue || len(g.out.held)+len(g.out.queued) > 0):
+	case len(g.deferred) > 0:
+		return fmt.Errorf("it has requests without a response")
+	case g.state != dead && g.state != g.stateOfMembers():
+		return fmt.Errorf("its members say %v", g.stateOfMembers())
+	case !g.out.busy() && g.state != dead && (g.review != never || g.overdue || len(g.out.held)+len(g.out.queued) > 0):
 		return fmt.Errorf("it is idle with work left")
 	}
 	return nil
@@ -385,7 +384,7 @@ func (s *sim) converge() {
 	for _, c := range s.clients {
 		for _, p := range c.owned {
 			if t := s.topics.byID[p.topic]; t == nil || !c.wants(t.Name) || c.zombie {
-				s.fatalf("%s keeps a partition of %v in a %s group", c.id, t, s.m.groups["g"].groupType())
+				s.fatalf("%s keeps a partition of %v in a %s group", c.id, t, s.m.groups["g"].membership.groupType().name)
 			}
 			delete(wanted, p)
 		}
@@ -396,8 +395,8 @@ func (s *sim) converge() {
 		s.fatalf("nobody uses %v in a group that is %v", slices.Collect(maps.Keys(wanted)), g.state)
 	case s.m.stats.Members != running:
 		s.fatalf("%d members for %d clients", s.m.stats.Members, running)
-	case running > 0 && (g.state != stable || (g.consumers != nil) != modern):
-		s.fatalf("the group is %v and %s", g.state, g.groupType())
+	case running > 0 && (g.state != stable || (g.membership.groupType() == consumerType) != modern):
+		s.fatalf("the group is %v and %s", g.state, g.membership.groupType().name)
 	case modern:
 		s.checkLog()
 	}

@@ -5,36 +5,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// checkConsumerCommit is checkCommit for a KIP-848 group. A member may use an older epoch for
-// partitions that it has had since then (KIP-1251): a heartbeat can overtake a commit.
-func (m *Machine) checkConsumerCommit(c *consumerGroup, req *kmsg.OffsetCommitRequest, transactional bool) *kerr.Error {
-	anonymous := req.MemberID == "" && req.InstanceID == nil
-	if req.Generation < 0 && (len(c.members) == 0 || transactional && anonymous) {
-		return nil
-	}
-	x := c.members[req.MemberID]
+// admitCommit requires a member's epoch. A member may use an older one for partitions that it has owned
+// since then (KIP-1251), because a heartbeat can overtake a commit. Without an epoch, anybody may commit
+// to an empty group, and a transaction to any group.
+func (g *consumerGroup) admitCommit(req *kmsg.OffsetCommitRequest, transactional bool) *kerr.Error {
+	x := g.members[req.MemberID]
 	switch {
+	case g.state == dead:
+		return kerr.CoordinatorNotAvailable
+	case len(g.members) == 0 && req.Generation < 0, transactional && isAnonymous(req):
+		return nil
 	case x == nil:
 		return kerr.UnknownMemberID
 	case x.classic == nil && !transactional && req.Version < 9:
 		return kerr.UnsupportedVersion
-	case req.Generation == x.epoch, req.Generation < x.epoch && m.ownedSince(c, x, req):
+	case req.Generation == x.epoch, req.Generation < x.epoch && g.ownedSince(x, req):
 		return nil
-	case x.classic != nil, transactional && req.Version < 10:
+	case x.classic != nil, transactional && req.Version < 10: // these clients do not know STALE_MEMBER_EPOCH
 		return kerr.IllegalGeneration
 	}
 	return kerr.StaleMemberEpoch
 }
 
-// ownedSince reports whether a member has had all partitions of a commit since the commit's epoch.
-func (m *Machine) ownedSince(c *consumerGroup, x *consumer, req *kmsg.OffsetCommitRequest) bool {
+// ownedSince reports whether a member has owned all partitions of a commit since the commit's epoch.
+func (g *consumerGroup) ownedSince(x *consumer, req *kmsg.OffsetCommitRequest) bool {
 	for _, t := range req.Topics {
-		topic := m.topics.byName[t.Topic]
+		topic := g.m.topics.byName[t.Topic]
 		if topic == nil {
 			return false
 		}
 		for _, p := range t.Partitions {
-			if o := c.owners[partitionID{topic.ID, p.Partition}]; o.member != x || o.since > req.Generation {
+			owner := g.owners[partitionID{topic: topic.ID, index: p.Partition}]
+			if owner.member != x || owner.since > req.Generation {
 				return false
 			}
 		}
@@ -42,20 +44,22 @@ func (m *Machine) ownedSince(c *consumerGroup, x *consumer, req *kmsg.OffsetComm
 	return true
 }
 
-// checkFetch checks the member that an OffsetFetch names, which only KIP-848 groups do.
-func (m *Machine) checkFetch(req *kmsg.OffsetFetchRequest) *kerr.Error {
+// checkFetch validates the member id and epoch that KIP-848 has added to OffsetFetch. Other types of group ignore them.
+func (r consumerRequests) checkFetch(req *kmsg.OffsetFetchRequest) *kerr.Error {
 	if req.Version < 9 || len(req.Groups) != 1 {
 		return nil
 	}
-	asked := &req.Groups[0]
-	g, id := m.groups[asked.Group], orEmpty(asked.MemberID)
-	if g == nil || g.consumers == nil || id == "" && asked.MemberEpoch < 0 {
+	requested := &req.Groups[0]
+	id := orEmpty(requested.MemberID)
+	anonymous := id == "" && requested.MemberEpoch < 0
+	g, isConsumerGroup := r.m.membershipOf(requested.Group).(*consumerGroup)
+	if anonymous || !isConsumerGroup {
 		return nil
 	}
-	switch x := g.consumers.members[id]; {
+	switch x := g.members[id]; {
 	case x == nil:
 		return kerr.UnknownMemberID
-	case x.epoch == asked.MemberEpoch:
+	case x.epoch == requested.MemberEpoch:
 		return nil
 	case x.classic != nil:
 		return kerr.IllegalGeneration

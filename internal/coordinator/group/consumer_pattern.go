@@ -6,6 +6,8 @@ import (
 	"regexp/syntax"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // maxPatternSize bounds the program of a regular expression, which runs on every topic's name.
@@ -34,6 +36,18 @@ func compilePattern(text string) (*regexp.Regexp, error) {
 		return nil, fmt.Errorf("it expands to more than %d elements", maxPatternSize)
 	}
 	return regexp.Compile(`^(?:` + tree.String() + `)$`)
+}
+
+// compileRequested is compilePattern for the expression in a heartbeat. It returns nil for "".
+func compileRequested(text string) (*regexp.Regexp, *failure) {
+	if text == "" {
+		return nil, nil
+	}
+	compiled, err := compilePattern(text)
+	if err != nil {
+		return nil, fail(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%.200s` is not a valid regular expression: %.300v.", text, err)
+	}
+	return compiled, nil
 }
 
 // patternSize estimates the memory of a compiled expression. It is 0 for none or an invalid one.
@@ -71,19 +85,23 @@ func programSize(re *syntax.Regexp) int {
 	return size
 }
 
-// resolve brings a pattern up to date, with the permissions of a member that has it.
-func (m *Machine) resolve(c *consumerGroup, p *pattern, sees func(topic string) bool) {
-	if p == nil || p.re == nil || p.seen == m.topics && m.now.Sub(p.resolved) < m.cfg.Consumer.RegexRefresh {
+// resolve updates the topics of a pattern, which may be nil, after the cluster's topics have changed or
+// RegexRefresh has passed. It keeps only the topics that sees allows. If they have changed, the group needs a new epoch.
+func (g *consumerGroup) resolve(p *pattern, sees func(topic string) bool) {
+	if p == nil || p.re == nil {
+		return
+	}
+	if p.seen == g.m.topics && g.m.now.Sub(p.resolved) < g.m.cfg.Consumer.RegexRefresh {
 		return
 	}
 	first := p.resolved.IsZero()
-	p.match(m.topics)
-	p.resolved = m.now
-	topics := slices.DeleteFunc(slices.Clone(p.matches), func(name string) bool { return sees != nil && !sees(name) })
-	if first || !slices.Equal(topics, p.topics) {
-		p.topics = topics
-		c.unsaved.patterns = append(c.unsaved.patterns, p.text)
-		c.review = always
+	p.match(g.m.topics)
+	p.resolved = g.m.now
+	visible := slices.DeleteFunc(slices.Clone(p.matches), func(name string) bool { return sees != nil && !sees(name) })
+	if first || !slices.Equal(visible, p.topics) {
+		p.topics = visible
+		g.unsaved.patterns = append(g.unsaved.patterns, p.text)
+		g.review = always
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// The keys of a KIP-848 group. All values have version 0, which is flexible.
+// The keys of a consumer group. All values have version 0, which is flexible.
 const (
 	keyEpoch       = 3  // group; value: its epoch, and a hash of its topics
 	keyTopics      = 4  // group; Kafka 4.0 stored the topics here. It is only ever deleted.
@@ -28,107 +28,92 @@ const (
 	allRecords = memberRecord | targetRecord | currentRecord
 )
 
-// unsaved is what has changed in a KIP-848 group since its last flush.
+// unsaved is what has changed in a consumer group since its last flush.
 type unsaved struct {
 	epoch    bool
 	members  []*consumer
-	gone     []string // member ids
+	removed  []string // member ids
 	patterns []string
-	stray    [][]byte // keys in the log that belong to nothing
+	stray    []Record // tombstones for keys in the log that belong to nothing
 	classic  bool     // the log has a classic record of the group
 }
 
-func (c *consumerGroup) changed(x *consumer, kinds recordKinds) {
+// markUnsaved has the next flush store some records of a member.
+func (g *consumerGroup) markUnsaved(x *consumer, kinds recordKinds) {
 	if x.unsaved == 0 {
-		c.unsaved.members = append(c.unsaved.members, x)
+		g.unsaved.members = append(g.unsaved.members, x)
 	}
 	x.unsaved |= kinds
 }
 
 // takeUnsaved encodes what has changed, in an order that is safe to load from any prefix: members
 // are deleted before others get their partitions, and targets precede the members' epochs.
-func (g *group) takeUnsaved() (all []Record) {
-	c := g.consumers
-	u := c.unsaved
-	c.unsaved = unsaved{}
-	u.members = slices.DeleteFunc(u.members, func(x *consumer) bool { return c.members[x.id] != x })
-	u.patterns = sortedNames(u.patterns)
-	add := func(value []byte, kind int16, names ...string) {
-		all = append(all, Record{consumerKey(kind, g.name, names...), value})
-	}
-	each := func(kind recordKinds, key int16, value func(*consumer) []byte) {
-		for _, x := range u.members {
+func (g *consumerGroup) takeUnsaved() []Record {
+	changes := g.unsaved
+	g.unsaved = unsaved{}
+	members := slices.DeleteFunc(changes.members, func(x *consumer) bool { return g.members[x.id] != x })
+	patterns := sortedNames(changes.patterns)
+
+	list := recordList{group: g.name, records: changes.stray}
+	addMembers := func(kind recordKinds, key int16, encode func(*consumer) []byte) {
+		for _, x := range members {
 			if x.unsaved&kind != 0 {
-				add(value(x), key, x.id)
+				list.put(encode(x), key, x.id)
 			}
 		}
 	}
-	for _, key := range u.stray {
-		all = append(all, Record{Key: key})
+	if changes.epoch {
+		list.put(epochValue(g.generation, g.inputs), keyEpoch)
 	}
-	if u.epoch {
-		add(epochValue(g.generation, c.inputs), keyEpoch)
+	for _, id := range changes.removed {
+		list.deleteConsumer(id)
 	}
-	for _, id := range u.gone {
-		all = append(all, memberTombstones(g.name, id)...)
-	}
-	for _, text := range u.patterns {
-		if p := c.patterns[text]; p != nil {
-			add(p.value(), keyPattern, text)
+	for _, text := range patterns {
+		if p := g.patterns[text]; p != nil {
+			list.put(p.value(), keyPattern, text)
 		}
 	}
-	each(memberRecord, keyMember, (*consumer).memberValue)
-	each(targetRecord, keyTarget, func(x *consumer) []byte { return endStruct(appendPartitions(newValue(), x.target, nil)) })
-	if u.epoch {
-		add(epochValue(g.generation, g.changed), keyTargetEpoch)
+	addMembers(memberRecord, keyMember, (*consumer).memberValue)
+	addMembers(targetRecord, keyTarget, func(x *consumer) []byte { return targetValue(x.target) })
+	if changes.epoch {
+		list.put(epochValue(g.generation, g.changed), keyTargetEpoch)
 	}
-	each(currentRecord, keyCurrent, c.currentValue)
-	for _, text := range u.patterns {
-		if c.patterns[text] == nil {
-			add(nil, keyPattern, text)
+	addMembers(currentRecord, keyCurrent, g.currentValue)
+	for _, text := range patterns {
+		if g.patterns[text] == nil {
+			list.delete(keyPattern, text)
 		}
 	}
-	if u.classic {
-		all = append(all, Record{Key: groupKey(g.name)})
+	if changes.classic {
+		list.delete(keyGroup)
 	}
-	for _, x := range u.members {
+
+	for _, x := range members {
 		x.unsaved = 0
 	}
-	return all
+	return list.records
 }
 
-// consumerTombstones delete a KIP-848 group. From the first on, the other records are stray.
-func (g *group) consumerTombstones() []Record {
-	all := []Record{{Key: consumerKey(keyEpoch, g.name)}, {Key: consumerKey(keyTargetEpoch, g.name)}}
-	for _, x := range g.consumers.sorted() {
-		all = append(all, memberTombstones(g.name, x.id)...)
+// tombstones also deletes any members, for a downgrade. The main key goes first, so a load after an
+// interruption deletes the other records too.
+func (g *consumerGroup) tombstones() []Record {
+	list := recordList{group: g.name}
+	list.delete(keyEpoch)
+	list.delete(keyTargetEpoch)
+	for _, x := range g.sorted() {
+		list.deleteConsumer(x.id)
 	}
-	for _, text := range slices.Sorted(maps.Keys(g.consumers.patterns)) {
-		all = append(all, Record{Key: consumerKey(keyPattern, g.name, text)})
+	for _, text := range slices.Sorted(maps.Keys(g.patterns)) {
+		list.delete(keyPattern, text)
 	}
-	return all
+	return list.records
 }
 
-func memberTombstones(group, id string) []Record {
-	return []Record{{Key: consumerKey(keyMember, group, id)}, {Key: consumerKey(keyTarget, group, id)}, {Key: consumerKey(keyCurrent, group, id)}}
-}
-
-func consumerKey(kind int16, group string, names ...string) []byte {
-	key := kbin.AppendString(kbin.AppendInt16(nil, kind), storable(group))
-	for _, name := range names {
-		key = kbin.AppendString(key, storable(name))
-	}
-	return key
-}
-
-func newValue() []byte { return make([]byte, 2, 64) }
-
-// endStruct ends a structure without tagged fields.
-func endStruct(b []byte) []byte { return append(b, 0) }
-
-// endTagged ends a structure with the tagged field 0.
-func endTagged(b, field []byte) []byte {
-	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
+// deleteConsumer adds the tombstones of a consumer group's member.
+func (l *recordList) deleteConsumer(id string) {
+	l.delete(keyMember, id)
+	l.delete(keyTarget, id)
+	l.delete(keyCurrent, id)
 }
 
 // epochValue is the value of keyEpoch and of keyTargetEpoch.
@@ -136,11 +121,21 @@ func epochValue(epoch int32, tagged int64) []byte {
 	return endTagged(kbin.AppendInt32(newValue(), epoch), kbin.AppendInt64(nil, tagged))
 }
 
-func (p *pattern) value() []byte {
-	const version = 0 // of Kafka's metadata
-	return endStruct(kbin.AppendInt64(kbin.AppendInt64(appendStrings(newValue(), p.topics), version), p.resolved.UnixMilli()))
+// targetValue is the value of keyTarget.
+func targetValue(target partitionSet) []byte {
+	return endStruct(appendPartitions(newValue(), target, nil))
 }
 
+// value is the value of keyPattern.
+func (p *pattern) value() []byte {
+	const version = 0 // of Kafka's metadata
+	b := appendStrings(newValue(), p.topics)
+	b = kbin.AppendInt64(b, version)
+	b = kbin.AppendInt64(b, p.resolved.UnixMilli())
+	return endStruct(b)
+}
+
+// memberValue is the value of keyMember. A classic member's profile is its tagged field.
 func (x *consumer) memberValue() []byte {
 	b := appendOptional(newValue(), x.instance)
 	b = appendOptional(b, x.rack)
@@ -162,50 +157,33 @@ func (x *consumer) memberValue() []byte {
 	return endTagged(b, endStruct(classic))
 }
 
-func (c *consumerGroup) currentValue(x *consumer) []byte {
-	b := kbin.AppendInt32(kbin.AppendInt32(newValue(), x.epoch), x.previous)
+// currentValue is the value of keyCurrent.
+func (g *consumerGroup) currentValue(x *consumer) []byte {
+	b := kbin.AppendInt32(newValue(), x.epoch)
+	b = kbin.AppendInt32(b, x.previous)
 	b = kbin.AppendInt8(b, int8(x.progress))
-	return endStruct(appendPartitions(appendPartitions(b, x.assigned, c.owners), x.revoking, c.owners))
+	b = appendPartitions(b, x.assigned, g.owners)
+	b = appendPartitions(b, x.revoking, g.owners)
+	return endStruct(b)
 }
 
-// appendPartitions adds the epochs of the partitions if it is given their owners.
+// appendPartitions encodes partitions by topic. If it gets their owners, it adds the epoch since which each is owned.
 func appendPartitions(b []byte, s partitionSet, owners map[partitionID]ownership) []byte {
 	var body []byte
 	topics := 0
 	for topic, indexes := range s.byTopic() {
 		topics++
-		if body = appendInt32s(append(body, topic[:]...), indexes); owners == nil {
+		body = append(body, topic[:]...)
+		body = appendInt32s(body, indexes)
+		if owners == nil {
 			body = endStruct(body)
 			continue
 		}
 		epochs := make([]int32, len(indexes))
 		for i, index := range indexes {
-			epochs[i] = owners[partitionID{topic, index}].since
+			epochs[i] = owners[partitionID{topic: topic, index: index}].since
 		}
 		body = endTagged(body, appendInt32s(nil, epochs))
 	}
 	return append(kbin.AppendCompactArrayLen(b, topics), body...)
-}
-
-func appendInt32s(b []byte, list []int32) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(list))
-	for _, n := range list {
-		b = kbin.AppendInt32(b, n)
-	}
-	return b
-}
-
-func appendString(b []byte, s string) []byte { return kbin.AppendCompactString(b, storable(s)) }
-
-// appendOptional appends null for an empty string.
-func appendOptional(b []byte, s string) []byte {
-	return kbin.AppendCompactNullableString(b, orNull(storable(s)))
-}
-
-func appendStrings(b []byte, list []string) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(list))
-	for _, s := range list {
-		b = appendString(b, s)
-	}
-	return b
 }

@@ -5,187 +5,231 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Conversions between the two types of group. The classic record decides which one the log holds:
-// an upgrade deletes it last, and a downgrade writes it first.
+// An upgrade makes a classic group a consumer group, and a downgrade does the reverse. The classic
+// record decides which type the log holds: an upgrade deletes it last, and a downgrade writes it first.
 
-// emigrant is a member of a classic group as an upgrade reads it.
-type emigrant struct {
-	*member
+// upgradedMember is a classic member with its decoded subscription and assignment.
+type upgradedMember struct {
+	*classicMember
 	subscription classicSubscription
 	assigned     partitionSet
 }
 
-// emigrants reads the members of a classic group, or says why it cannot be upgraded for a new
-// member with an instance id, which may be empty.
-func (m *Machine) emigrants(g *group, instance string) ([]emigrant, *failure) {
-	refuse := func(why string) ([]emigrant, *failure) {
-		return nil, fail(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.name, why)
+// upgrade makes the group a consumer group with the same members and partitions, so that a KIP-848 member with
+// that instance id, which may be "", can join. The next flush stores it. After a failure nothing has changed.
+func (g *classicGroup) upgrade(instance string) (*consumerGroup, *failure) {
+	if f := g.checkUpgrade(instance); f != nil {
+		return nil, f
 	}
-	switch most := m.cfg.Consumer.MaxSize; {
-	case len(g.order) == 0:
-		return nil, nil
-	case !m.cfg.Consumer.Migration.upgrades():
-		return refuse("online upgrade is disabled")
-	case g.kind != consumerProtocol:
-		return refuse("the group does not use the consumer embedded protocol")
-	case len(g.order) > most:
-		return refuse("the group size exceeds the consumer group maximum size")
-	case len(g.order) == most && (instance == "" || g.static[instance] == nil):
-		return nil, fail(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", most)
+	members, f := g.decodeMembers()
+	if f != nil {
+		return nil, f
 	}
-	all := make([]emigrant, len(g.order))
-	for i, x := range g.order {
-		s, subscribes := readSubscription(x.protocols[0].metadata)
-		if own, ok := readSubscription(x.metadata(orEmpty(g.protocol))); ok {
-			s, subscribes = own, true
-		}
-		assigned, userData, ok := readAssignment(x.assignment)
-		switch {
-		case !subscribes || !ok:
-			return refuse("the embedded consumer protocol is malformed")
-		case userData:
-			return refuse("an unsupported custom assignor is in use. Switch its members to a default assignor first")
-		}
-		all[i] = emigrant{x, s, m.topics.identify(assigned)}
+	if g.logged || len(members) > 0 {
+		g.m.stats.Upgrades++
 	}
-	return all, nil
+	generation := max(g.generation, 0)
+	g.m.timers.stop(&g.joinDeadline)
+	g.cancelSyncPhase()
+	for _, x := range g.order {
+		g.respondToSyncs(x, syncError(kerr.RebalanceInProgress))
+		g.m.timers.stop(&x.session.timer)
+	}
+	g.reset()
+
+	upgraded := newConsumerGroup(g.group)
+	upgraded.generation = generation
+	upgraded.review = always
+	upgraded.unsaved.classic = g.logged
+	for _, x := range members {
+		upgraded.importMember(x)
+	}
+	for _, x := range members { // once all assigned partitions have their owners
+		upgraded.importRebalance(x)
+	}
+	return upgraded, nil
 }
 
-// upgrade makes a classic group a KIP-848 group, with its members and what they own. It changes
-// nothing if it fails.
-func (m *Machine) upgrade(g *group, instance string) *failure {
-	emigrants, f := m.emigrants(g, instance)
-	if f != nil {
-		return f
-	}
-	if g.logged || len(emigrants) > 0 {
-		m.stats.Upgrades++
-	}
-	m.timers.stop(&g.join)
-	m.endSyncPhase(g)
-	generation := max(g.generation, 0)
-	g.reset()
-	g.generation, g.joining, g.storing = generation, 0, false
-	c := m.becomeConsumerGroup(g)
-	c.review, c.unsaved.classic, g.logged = always, g.logged, false
-	for _, e := range emigrants {
-		m.answerSyncs(e.member, synced{err: kerr.RebalanceInProgress})
-		m.timers.stop(&e.session)
-		x := m.addConsumer(g, e.id, orEmpty(e.instance))
-		c.setProfile(x, profile{x.instance, e.subscription.rack, "", e.client, e.rebalanceTimeout, &classicProfile{e.sessionTimeout, e.protocols}})
-		c.subscribe(x, e.subscription.topics, "", nil)
-		x.epoch, x.previous = generation, generation
-		x.target, _ = e.assigned.split(c.free)
-		c.hold(x, x.target, nil)
-		m.heard(g, x)
-	}
-	for _, e := range emigrants {
-		// A cooperative member keeps what it owned when it joined until it joins again, whatever
-		// it was assigned since.
-		x := c.members[e.id]
-		retained, _ := m.topics.identify(e.subscription.owned).split(c.free)
-		x.target = x.target.union(retained)
-		c.hold(x, x.target, nil)
-		for _, w := range e.joins {
-			m.answerJoin(g, x, call{waiter: w, req: &kmsg.JoinGroupRequest{Version: w.version, MemberID: x.id}}, e.subscription)
-		}
+// checkUpgrade fails if the policy, the protocol type or the size of a group with members forbids an upgrade.
+func (g *classicGroup) checkUpgrade(instance string) *failure {
+	maxSize := g.m.cfg.Consumer.MaxSize
+	replacesMember := instance != "" && g.static[instance] != nil
+	switch {
+	case len(g.order) == 0:
+		return nil
+	case !g.m.cfg.Consumer.Migration.upgrades():
+		return g.cannotUpgrade("online upgrade is disabled")
+	case g.protocolType != consumerProtocol:
+		return g.cannotUpgrade("the group does not use the consumer embedded protocol")
+	case len(g.order) > maxSize:
+		return g.cannotUpgrade("the group size exceeds the consumer group maximum size")
+	case len(g.order) == maxSize && !replacesMember:
+		return consumerGroupFull(maxSize)
 	}
 	return nil
 }
 
-// mayDowngrade reports whether only classic members are left, and they are in one generation. The
-// classic group then fences none of them.
-func (m *Machine) mayDowngrade(g *group) bool {
-	c := g.consumers
-	if c.classics == 0 || c.classics < len(c.members) || c.classics > m.cfg.MaxSize ||
-		!m.cfg.Consumer.Migration.downgrades() || c.undowngradable == g.generation {
+func (g *classicGroup) cannotUpgrade(reason string) *failure {
+	return fail(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.name, reason)
+}
+
+// decodeMembers reads each member's subscription and assignment. It fails if one is malformed, or if an
+// assignment has user data, which a consumer group could not keep.
+func (g *classicGroup) decodeMembers() ([]upgradedMember, *failure) {
+	members := make([]upgradedMember, len(g.order))
+	for i, x := range g.order {
+		subscription, subscriptionOK := readSubscription(x.metadata(orEmpty(g.protocol)))
+		if !subscriptionOK { // it may have joined with other protocols than the last generation's
+			subscription, subscriptionOK = readSubscription(x.protocols[0].metadata)
+		}
+		assigned, hasUserData, assignmentOK := readAssignment(x.assignment)
+		switch {
+		case !subscriptionOK || !assignmentOK:
+			return nil, g.cannotUpgrade("the embedded consumer protocol is malformed")
+		case hasUserData:
+			return nil, g.cannotUpgrade("an unsupported custom assignor is in use. Switch its members to a default assignor first")
+		}
+		members[i] = upgradedMember{classicMember: x, subscription: subscription, assigned: g.m.topics.identify(assigned)}
+	}
+	return members, nil
+}
+
+// importMember adds a classic member in the group's epoch. It owns those of its assigned partitions that are free.
+func (g *consumerGroup) importMember(old upgradedMember) {
+	x := g.add(old.id, orEmpty(old.instance))
+	g.setProfile(x, profile{
+		instance:         x.instance,
+		rack:             old.subscription.rack,
+		client:           old.client,
+		rebalanceTimeout: old.rebalanceTimeout,
+		classic:          &classicProfile{sessionTimeout: old.sessionTimeout, protocols: old.protocols},
+	})
+	g.setSubscription(x, old.subscription.topics, "", nil)
+	x.epoch = g.generation
+	x.previous = g.generation
+	x.target, _ = old.assigned.split(g.isFree)
+	g.setPartitions(x, x.target, nil)
+	g.renewSession(x)
+}
+
+// importRebalance continues an imported member's part in a classic rebalance. A cooperative member uses what it
+// owned at its last JoinGroup until its next one, so it keeps that too. The next flush responds to its parked JoinGroups.
+func (g *consumerGroup) importRebalance(old upgradedMember) {
+	x := g.members[old.id]
+	retained, _ := g.m.topics.identify(old.subscription.owned).split(g.isFree)
+	x.target = x.target.union(retained)
+	g.setPartitions(x, x.target, nil)
+	for _, w := range old.joins {
+		req := &kmsg.JoinGroupRequest{Version: w.version, MemberID: x.id} // all that a refusal needs
+		g.respondToJoin(x, call{waiter: w, req: req}, old.subscription.owned)
+	}
+}
+
+// mayDowngrade reports whether the group can become a classic one that fences none of its members.
+// They must all be classic, have synced in the same epoch, and share a protocol.
+func (g *consumerGroup) mayDowngrade() bool {
+	onlyClassic := g.classics > 0 && g.classics == len(g.members)
+	allowed := g.m.cfg.Consumer.Migration.downgrades() && g.classics <= g.m.cfg.MaxSize
+	if !onlyClassic || !allowed || g.undowngradable == g.generation {
 		return false
 	}
 	var first *consumer
-	for _, x := range c.members {
+	for _, x := range g.members {
 		if first == nil {
 			first = x
 		}
-		if x.unsynced || x.unheard || x.epoch != first.epoch {
+		if x.unsynced || x.session.restored || x.epoch != first.epoch {
 			return false
 		}
 	}
-	_, shared := c.sharedProtocol(first.classic.protocols, nil)
-	return shared
+	_, found := g.commonProtocol(first.classic.protocols, nil)
+	return found
 }
 
-// downgrade stores a KIP-848 group without such members as a classic group, and then is one. The
-// log must hold all that has changed.
-func (m *Machine) downgrade(g *group) {
-	c := g.consumers
-	members := c.sorted()
-	value := m.classicValue(g, members)
+// downgrade writes the classic record, and converts the group once that is stored. The group must have
+// only classic members, and nothing unsaved.
+func (g *consumerGroup) downgrade() {
+	generation := g.classicGeneration()
+	record := Record{Key: groupKey(g.name), Value: encoded(generation.AppendTo(nil))}
 	g.out.converting = true
-	m.write(g, []Record{{groupKey(g.name), encoded(value.AppendTo(nil))}}, func(err error) {
-		if g.out.converting = false; m.resigned {
-			return
+	g.write([]Record{record}, func(err error) {
+		g.out.converting = false
+		switch {
+		case g.m.resigned:
+		case err != nil:
+			g.abandonDowngrade(err)
+		default:
+			g.completeDowngrade(generation)
 		}
-		if err != nil {
-			c.undowngradable = g.generation
-			m.refuseWaiting(g, metadataRefusal(err))
-			if m.settle(g); !tooLarge(refusal(err)) {
-				c.undowngradable = 0 // the next request tries again
-			}
-			return
-		}
-		g.out.records = g.consumerTombstones()
-		for _, x := range members {
-			m.removeConsumer(g, x)
-		}
-		g.consumers = nil
-		g.countConsumers()
-		m.stats.ConsumerGroups--
-		m.stats.Downgrades++
-		m.adopt(g, value)
-		for _, x := range g.order {
-			m.touch(x)
-		}
-		m.electLeader(g)
-		m.send(g)
 	})
 }
 
-// classicValue is the record of a downgraded group. It has no leader.
-func (m *Machine) classicValue(g *group, members []*consumer) kmsg.GroupMetadataValue {
-	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = valueGroup, consumerProtocol, g.generation, g.changed
+// abandonDowngrade follows a refused classic record. The next request tries again, unless the record
+// was too large: then only the next epoch does.
+func (g *consumerGroup) abandonDowngrade(err error) {
+	g.refuseAll(metadataRefusal(err))
+	g.undowngradable = g.generation // so that settle does not try again at once
+	g.settle()
+	if !tooLarge(refusal(err)) {
+		g.undowngradable = 0
+	}
+}
+
+// completeDowngrade makes the group the classic one that the log now has, and deletes the consumer group's records.
+func (g *consumerGroup) completeDowngrade(generation kmsg.GroupMetadataValue) {
+	g.out.records = g.tombstones()
+	for _, x := range g.sorted() {
+		g.remove(x)
+	}
+	g.memory.resize(&g.counted, 0)
+	g.m.stats.Downgrades++
+
+	classic := newClassicGroup(g.group)
+	g.convert(classic, "")
+	classic.restore(generation)
+	for _, x := range classic.order {
+		classic.renewSession(x)
+	}
+	classic.announceLeader()
+	g.send()
+}
+
+// classicGeneration returns the classic record of the group. It has no leader.
+func (g *consumerGroup) classicGeneration() kmsg.GroupMetadataValue {
+	v := kmsg.GroupMetadataValue{
+		Version:               valueGroup,
+		ProtocolType:          consumerProtocol,
+		Generation:            g.generation,
+		CurrentStateTimestamp: g.changed,
+	}
+	members := g.sorted()
 	if len(members) == 0 {
 		return v
 	}
-	name, _ := g.consumers.sharedProtocol(members[0].classic.protocols, nil)
-	v.Protocol, v.Generation = &name, members[0].epoch
+	name, _ := g.commonProtocol(members[0].classic.protocols, nil)
+	v.Protocol = &name
+	v.Generation = members[0].epoch
 	for _, x := range members {
-		p, _ := x.classic.offer(name)
+		offer, _ := x.classic.offer(name)
 		v.Members = append(v.Members, kmsg.GroupMetadataValueMember{
-			MemberID: x.id, InstanceID: orNull(x.instance), ClientID: x.client.ID, ClientHost: x.client.Host,
-			RebalanceTimeoutMillis: int32(x.rebalanceTimeout.Milliseconds()), SessionTimeoutMillis: int32(x.classic.sessionTimeout.Milliseconds()),
-			Subscription: p.metadata, Assignment: m.topics.classicAssignment(x.assigned.union(x.revoking), p.metadata),
+			MemberID:               x.id,
+			InstanceID:             orNull(x.instance),
+			ClientID:               x.client.ID,
+			ClientHost:             x.client.Host,
+			RebalanceTimeoutMillis: int32(x.rebalanceTimeout.Milliseconds()),
+			SessionTimeoutMillis:   int32(x.classic.sessionTimeout.Milliseconds()),
+			Subscription:           offer.metadata,
+			Assignment:             g.m.topics.classicAssignment(x.assigned.union(x.revoking), offer.metadata),
 		})
 	}
 	return v
 }
 
-// electLeader begins a rebalance in a group that was downgraded: its assignment is incomplete, and
-// no member knows that it must watch the topics.
-func (m *Machine) electLeader(g *group) {
-	if g.unled && g.state == stable {
-		m.prepare(g)
+// announceLeader begins a rebalance in a group that was downgraded. Its assignment may be incomplete,
+// and no member knows that it leads and must watch the topics.
+func (g *classicGroup) announceLeader() {
+	if g.leaderUnannounced && g.state == stable {
+		g.startJoinPhase()
 	}
-	g.unled = false
-}
-
-// identify leaves out topics that do not exist.
-func (t *Topics) identify(places []topicPartition) partitionSet {
-	var list []partitionID
-	for _, p := range places {
-		if topic := t.byName[p.topic]; topic != nil {
-			list = append(list, partitionID{topic.ID, p.partition})
-		}
-	}
-	return setOf(list)
+	g.leaderUnannounced = false
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// classicGroup has the member c1 with all partitions of topic a.
-func classicGroup(t *testing.T, cfg ConsumerConfig) *rig {
+// stableClassicGroup has the member c1 with all partitions of topic a.
+func stableClassicGroup(t *testing.T, cfg ConsumerConfig) *rig {
 	r := newRig(t, cfg)
 	r.want(classicJoin("", ""), `c1@1 led by "c1"`)
 	r.want(classicSync("c1", 1, "a0 a1 a2 a3"), "[a0 a1 a2 a3]")
@@ -18,7 +18,7 @@ func classicGroup(t *testing.T, cfg ConsumerConfig) *rig {
 
 // mixedGroup has c1 and the KIP-848 member x, with two partitions each.
 func mixedGroup(t *testing.T, cfg ConsumerConfig) *rig {
-	r := classicGroup(t, cfg)
+	r := stableClassicGroup(t, cfg)
 	r.want(enter("x"), "2 [] every 1s")
 	r.reload()
 	r.want(classicBeat("c1", 1), "REBALANCE_IN_PROGRESS")
@@ -54,7 +54,7 @@ func TestMigrationBothWays(t *testing.T) {
 }
 
 func TestClassicMemberMustKeepUp(t *testing.T) {
-	r := classicGroup(t, ConsumerConfig{})
+	r := stableClassicGroup(t, ConsumerConfig{})
 	r.want(enter("x"), "2 [] every 1s")
 	r.want(classicBeat("c1", 1), "REBALANCE_IN_PROGRESS")
 	r.pass(20 * time.Second)
@@ -66,7 +66,7 @@ func TestClassicMemberMustKeepUp(t *testing.T) {
 
 // A cooperative member still uses what the classic leader has taken from it.
 func TestUpgradeDuringARebalance(t *testing.T) {
-	r := classicGroup(t, ConsumerConfig{})
+	r := stableClassicGroup(t, ConsumerConfig{})
 	r.want(classicJoin("c1", "a0 a1 a2 a3"), `c1@2 led by "c1"`)
 	r.want(classicSync("c1", 2, "a0"), "[a0]")
 	parked := r.want(classicJoin("", ""), "waits")
@@ -76,7 +76,7 @@ func TestUpgradeDuringARebalance(t *testing.T) {
 }
 
 func TestEmptyGroupsAreConverted(t *testing.T) {
-	r := classicGroup(t, ConsumerConfig{Migration: MigrationDisabled})
+	r := stableClassicGroup(t, ConsumerConfig{Migration: MigrationDisabled})
 	r.want(commitBy(7, "c1", 1, "a0"), "ok")
 	r.want(enter("x"), "GROUP_ID_NOT_FOUND")
 	r.want(&kmsg.LeaveGroupRequest{Group: "g", MemberID: "c1"}, "ok")
@@ -145,7 +145,7 @@ func TestInterruptedConversions(t *testing.T) {
 			}
 		}
 	}
-	r := classicGroup(t, ConsumerConfig{})
+	r := stableClassicGroup(t, ConsumerConfig{})
 	prefixes(r, enter("x"), func() { r.want(commitBy(7, "c1", 1, "a3"), "ok") })
 	r = mixedGroup(t, ConsumerConfig{})
 	prefixes(r, beat("x", -1), func() { r.want(commitBy(7, "c1", 2, "a0"), "ok") })

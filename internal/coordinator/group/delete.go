@@ -7,121 +7,112 @@ import (
 
 // DeleteGroups, versions 0-3, of one group, and OffsetDelete, version 0.
 
-func (m *Machine) deleteGroup(w waiter, req *kmsg.DeleteGroupsRequest) {
+// deleteGroup passes a DeleteGroups to the group that it names.
+func (m *Machine) deleteGroup(c call, req *kmsg.DeleteGroupsRequest) {
 	if len(req.Groups) != 1 {
 		panic("BUG: a request to delete one group names another number of them")
 	}
 	name := req.Groups[0]
-	answer := func(err *kerr.Error) {
-		resp := kmsg.NewPtrDeleteGroupsResponse()
-		one := kmsg.NewDeleteGroupsResponseGroup()
-		one.Group, one.ErrorCode = name, code(err)
-		resp.Groups = append(resp.Groups, one)
-		m.reply(w, resp)
-	}
-	switch g := m.groups[name]; {
-	case g == nil || g.state == dead:
-		answer(kerr.GroupIDNotFound)
-	case g.state != empty:
-		answer(kerr.NonEmptyGroup)
-	default:
-		m.bury(g, answer)
+	if g := m.groups[name]; g != nil {
+		g.membership.delete(c)
+	} else {
+		m.reply(c.waiter, deletionResponse(name, kerr.GroupIDNotFound, ""))
 	}
 }
 
-// bury deletes an empty group with its offsets. Until that is done it is dead:
-// clients are told to come again. If it fails the group is empty once more, with
-// the offsets that are left.
-func (m *Machine) bury(g *group, done func(err *kerr.Error)) {
-	for id := range g.pending {
-		m.forgetPending(g, id)
+// deletionResponse returns the response to a DeleteGroups. err is nil after a success.
+func deletionResponse(name string, err *kerr.Error, message string) kmsg.Response {
+	outcome := kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: code(err), ErrorMessage: orNull(message)}
+	return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{outcome}}
+}
+
+// deleteIfEmpty erases a group without members, and responds to a DeleteGroups with the outcome.
+func (g *group) deleteIfEmpty(w waiter) {
+	respond := func(err *kerr.Error) { g.m.reply(w, deletionResponse(g.name, err, "")) }
+	switch g.state {
+	case empty:
+		g.erase(respond)
+	case dead:
+		respond(kerr.GroupIDNotFound)
+	default:
+		respond(kerr.NonEmptyGroup)
 	}
-	g.enter(dead) // and changed stays: the offsets' ages count from then
-	over := func(err error) {
-		switch {
-		case m.resigned:
-		case err != nil:
-			g.enter(empty)
-		default:
-			m.close(g)
-		}
+}
+
+// erase deletes an empty group from the log and the machine, and then calls done. Meanwhile the group
+// is dead. If a write fails, the group is empty again, with the offsets that are left.
+func (g *group) erase(done func(err *kerr.Error)) {
+	for id := range g.pendingIDs {
+		g.forgetPendingID(id)
+	}
+	g.enter(dead)
+	finish := func(err error) {
 		if err != nil {
+			if !g.m.resigned {
+				g.enter(empty)
+			}
 			done(metadataRefusal(err))
-		} else {
-			done(nil)
+			return
 		}
+		g.close()
+		done(nil)
 	}
-	m.forget(g, g.places(""), func(err error) {
-		// Last, so that a crash before leaves a group that can be deleted.
-		switch {
-		case err == nil && g.consumers != nil:
-			m.write(g, g.consumerTombstones(), over)
-		case err == nil && g.share != nil:
-			m.write(g, shareTombstones(g.name), over)
-		case err == nil && g.logged:
-			m.write(g, []Record{{Key: groupKey(g.name)}}, over)
-		default:
-			over(err)
+	// The group's own records go last, so that a crash before them leaves a group that can be deleted.
+	g.m.forget(g, g.offsetPartitions(), func(err error) {
+		if tombstones := g.membership.tombstones(); err == nil && len(tombstones) > 0 {
+			g.write(tombstones, finish)
+		} else {
+			finish(err)
 		}
 	})
 }
 
-// places lists the partitions of a topic, or with "" of all topics, for which
-// the group has an offset or will have one.
-func (g *group) places(topic string) []topicPartition {
-	var all []topicPartition
-	for _, t := range g.listed(true) {
-		if topic == "" || t.Topic == topic {
-			for _, partition := range t.Partitions {
-				all = append(all, topicPartition{t.Topic, partition})
-			}
-		}
-	}
-	return all
-}
-
+// deleteOffsets serves OffsetDelete. It keeps the offsets of topics that are sealed or subscribed to.
 func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
-	g := m.groups[req.Group]
-	resp := kmsg.NewPtrOffsetDeleteResponse()
-	switch {
-	case req.Group == "":
-		resp.ErrorCode = kerr.InvalidGroupID.Code
-	case g == nil || g.state == dead:
-		resp.ErrorCode = kerr.GroupIDNotFound.Code
-	case g.state != empty && g.kind != consumerProtocol:
-		resp.ErrorCode = kerr.NonEmptyGroup.Code
-	}
-	if resp.ErrorCode != 0 {
-		m.reply(w, resp)
+	if err := m.checkOffsetDeletion(req.Group); err != nil {
+		m.reply(w, Refuse(req, err))
 		return
 	}
-	var places []topicPartition
+	g := m.groups[req.Group]
+	resp := kmsg.NewPtrOffsetDeleteResponse()
+	var deleted []topicPartition
 	seen := make(map[topicPartition]bool)
 	for _, t := range req.Topics {
-		topic := kmsg.NewOffsetDeleteResponseTopic()
-		topic.Topic = t.Topic
-		subscribed, sealed := g.subscribed(t.Topic), m.sealed(t.Topic)
-		for _, p := range t.Partitions {
-			one := kmsg.NewOffsetDeleteResponseTopicPartition()
-			one.Partition = p.Partition
-			at := topicPartition{t.Topic, p.Partition}
-			switch {
-			case sealed:
-				one.ErrorCode = ErrSealed.Code
-			case subscribed:
-				one.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			case g.offsets[t.Topic][p.Partition] != nil && !seen[at]:
-				seen[at] = true
-				places = append(places, at)
-			}
-			topic.Partitions = append(topic.Partitions, one)
+		var err *kerr.Error
+		switch {
+		case m.sealed(t.Topic):
+			err = ErrSealed
+		case g.membership.subscribes(t.Topic):
+			err = kerr.GroupSubscribedToTopic
 		}
-		resp.Topics = append(resp.Topics, topic)
+		outcome := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			outcome.Partitions = append(outcome.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err)})
+			partition := topicPartition{topic: t.Topic, partition: p.Partition}
+			if err == nil && g.offsets[t.Topic][p.Partition] != nil && !seen[partition] {
+				seen[partition] = true
+				deleted = append(deleted, partition)
+			}
+		}
+		resp.Topics = append(resp.Topics, outcome)
 	}
-	m.forget(g, places, func(err error) {
+	m.forget(g, deleted, func(err error) {
 		if err != nil {
 			resp.ErrorCode = commitRefusal(err).Code
 		}
 		m.reply(w, resp)
 	})
+}
+
+// checkOffsetDeletion requires a group with committed offsets that is empty, or whose members are consumers.
+func (m *Machine) checkOffsetDeletion(name string) *kerr.Error {
+	switch g := m.groups[name]; {
+	case name == "":
+		return kerr.InvalidGroupID
+	case g == nil || g.state == dead || !g.membership.groupType().commitsOffsets:
+		return kerr.GroupIDNotFound
+	case g.state != empty && g.protocolType != consumerProtocol:
+		return kerr.NonEmptyGroup
+	}
+	return nil
 }

@@ -1,11 +1,24 @@
-// Package group is the coordinator of consumer groups, classic and KIP-848, as a pure state
-// machine: events and the time go in, responses and records come out. It reads
+// Package group is the coordinator of classic, consumer (KIP-848) and share (KIP-932) groups, as a
+// pure state machine: events and the time go in, responses and records come out. It reads
 // no clock, does no I/O, starts no goroutine and logs nothing.
 //
 // One Machine holds every group whose coordinator is one partition of
 // __consumer_offsets (Coordinates says which), from the time its node leads that
 // partition until it does not: Load for each record of the log, SetTopics and Loaded, then
 // Handle, Stored, SetTopics and Tick as things happen, and Resign.
+//
+// # Types of group
+//
+// Every group has a core (group.go) with its offsets, its outbox and its memory, and a membership
+// (membership.go) with all that depends on its type. A type's files begin with its name: classic,
+// consumer or share. The core reaches a type only through the interface. A group's type is asserted
+// only where a request or record of one protocol arrives, and in a conversion.
+//
+// To add a type, write a file with a struct that embeds *group and implements membership, and with the
+// handlers of its requests. They create a group with Machine.open and group.convert, and store it
+// through the outbox. Then name the requests in dispatch and changedGroup (requests.go) and in refuse
+// (refuse.go), and the records in stagedTypes (staged.go). Listing, deletion and expiry need no change,
+// and the other protocols refuse the new type.
 //
 // # States of a classic group
 //
@@ -20,14 +33,14 @@
 //
 // A JoinGroup waits while the group is preparing (classic_join.go, classic_rebalance.go), a
 // SyncGroup while it is completing (classic_sync.go). Between the two the generation
-// goes up, the protocol is chosen and the leader is told of all members. Static
-// members (KIP-345) that come back without their id take their own place
+// goes up, the protocol is chosen and the leader gets the list of members. A static
+// member (KIP-345) that restarts without its id replaces its old self
 // (classic_static.go). Offsets are in commit.go, fetch.go, delete.go and expire.go,
 // and those of open transactions in transaction.go.
 //
 // # Records
 //
-// Kafka's own (record.go, load.go), so that its tools read the topic:
+// Kafka's own (record.go, classic_record.go), so that its tools read the topic:
 //
 //	key   about                     value
 //	0, 1  group, topic, partition   a committed offset; read 0-4, written 3, or 1
@@ -35,7 +48,7 @@
 //	                                or an origin (origin.go)
 //	2     group                     its generation with members, subscriptions and
 //	                                assignments; read 0-4, written 3
-//	3-8,  a KIP-848 group           see consumer_record.go
+//	3-8,  a consumer group          see consumer_record.go
 //	16
 //	10-15 a share group             see share_record.go
 //	10000 a mirror                  see seal.go; not Kafka's
@@ -103,20 +116,19 @@
 //   - Names are bounded to what 16 bits of length can hold (the older versions
 //     and the records); flexible requests could carry longer ones.
 //
-// # KIP-848 groups
+// # Consumer groups
 //
-// Such a group has group.consumers (consumer.go), and shares only its offsets with the classic
-// code. It is Empty, Reconciling or Stable. A change of members, subscriptions, topics or assignor
-// gives it a new epoch, with a target for each member (consumer_target.go). Each heartbeat takes its member
-// one step towards that target (consumer_reconcile.go): it releases what it loses, and then gets the epoch
-// and the partitions that are free. consumerGroup.owners has one owner for each partition, who
-// keeps it until it reports the release or is removed.
+// Such a group (consumer.go) is Empty, Reconciling or Stable. A change of members, subscriptions,
+// topics or assignor gives it a new epoch, with a target for each member (consumer_target.go). Each
+// heartbeat takes its member one step towards that target (consumer_reconcile.go): it releases what it
+// loses, and then gets the epoch and the partitions that are free. consumerGroup.owners has one owner
+// for each partition, who keeps it until it reports the release or is removed.
 //
-// A group has one flush on its way at most (outbox.go). Requests and timeouts that could change its
-// members wait meanwhile, and then share the next assignment and flush. A response leaves once its
-// flush is stored. A refused Write is repeated, so the log always holds a prefix of the changes. A
-// large flush takes several Writes, in an order that is safe to load at any point (takeUnsaved).
-// Loading builds the group from the last value of each key (consumer_load.go).
+// A group has one flush on its way at most (consumer_flush.go, outbox.go). Requests and timeouts
+// that could change its members wait meanwhile, and then share the next assignment and flush. A
+// response leaves once its flush is stored. A refused Write is repeated, so the log always holds a
+// prefix of the changes. A large flush takes several Writes, in an order that is safe to load at any
+// point (takeUnsaved). Loading builds the group from the last value of each key (staged.go, consumer_load.go).
 //
 // The first KIP-848 member converts a classic group, whose members are then served by translation
 // (conversion.go, consumer_classic.go). The group is converted back once only classic members are
@@ -135,7 +147,7 @@
 //
 // # Share groups
 //
-// Such a group has group.share (share.go), and uses the outbox as a KIP-848 group does. Nothing is
+// Such a group (share.go) uses the outbox as a consumer group does. Nothing is
 // revoked, so a heartbeat takes its member straight to its target. The start offsets are in the data
 // partitions. The group's ledger (share_ledger.go) says which partitions have them, and sends
 // commands to their leaders as tasks (share_tasks.go):
@@ -153,4 +165,8 @@
 //     share.auto.offset.reset. All others begin at their log start: added ones, those that lost their
 //     state, and those of a deletion that was refused halfway.
 //   - Heartbeats make the group check its partitions for lost state, so an empty group costs nothing.
+//
+// # Tests
+//
+// TestGoldenEffects fails after any change of behaviour. Its comment says how to see the difference.
 package group

@@ -2,9 +2,26 @@ package group
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+// failure is an error with a message for the client.
+type failure struct {
+	code    *kerr.Error
+	message string
+}
+
+func fail(code *kerr.Error, format string, args ...any) *failure {
+	return &failure{code: code, message: fmt.Sprintf(format, args...)}
+}
+
+var errDeleting = fail(kerr.CoordinatorNotAvailable, "The group is being deleted.")
+
+func unknownMember(group, id string) *failure {
+	return fail(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
+}
 
 // code is the error's code; 0 for nil, which means success.
 func code(e *kerr.Error) int16 {

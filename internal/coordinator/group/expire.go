@@ -17,7 +17,7 @@ import (
 // What a client asked for itself (OffsetCommit 2-4) goes before that. An empty
 // group without offsets is deleted. Share groups never expire.
 
-// expireOffsets looks at all groups.
+// expireOffsets deletes the expired offsets of all groups, and then the groups of which nothing is left.
 func (m *Machine) expireOffsets() {
 	m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
 	retention := m.cfg.OffsetsRetention
@@ -31,58 +31,77 @@ func (m *Machine) expireOffsets() {
 			if err == nil && !m.resigned {
 				m.stats.ExpiredOffsets += uint64(len(gone))
 			}
-			m.buryUnused(g)
+			g.expireIfUnused()
 		})
 	}
 }
 
-// buryUnused deletes a group of which nothing is left.
-func (m *Machine) buryUnused(g *group) {
-	if m.resigned || g.share != nil || g.state != empty || len(g.offsets) > 0 || len(g.pending) > 0 || g.out.busy() || m.groups[g.name] != g {
+// expireIfUnused deletes a group without members, offsets and pending work, if its type expires.
+func (g *group) expireIfUnused() {
+	if g.m.resigned || g.closed() || !g.membership.groupType().expires {
 		return
 	}
-	if !g.logged && g.consumers == nil {
-		m.close(g)
-		return
+	inUse := g.state != empty || len(g.offsets) > 0 || len(g.pendingIDs) > 0
+	if !inUse && !g.out.busy() {
+		g.erase(func(*kerr.Error) {})
 	}
-	m.bury(g, func(*kerr.Error) {})
 }
 
-// expired lists the offsets whose time has passed, by topic and partition.
-func (m *Machine) expired(g *group, retention time.Duration) []topicPartition {
+// expired lists the offsets whose retention has passed, by topic and partition.
+func (m *Machine) expired(g *group, retention time.Duration) (gone []topicPartition) {
 	sighted := g.future
 	g.future = nil
-	since := func(o *offset) int64 { return o.at }
-	switch {
-	case g.kind == "":
-	case g.state == empty:
-		since = func(o *offset) int64 { return max(o.at, g.changed) }
-	case g.state == stable && g.kind == consumerProtocol && g.topicsKnown:
-	case g.consumers != nil && g.state != dead:
-	default:
+	if !g.offsetsMayExpire() {
 		return nil
 	}
 	now := m.now.UnixMilli()
 	if m.cfg.Reached != nil {
 		now = min(now, m.cfg.Reached().UnixMilli())
 	}
-	var gone []topicPartition
 	for _, t := range g.listed(false) {
-		if (g.state == stable || g.state == reconciling) && g.subscribed(t.Topic) {
+		if g.state != empty && g.membership.subscribes(t.Topic) {
 			continue
 		}
-		for _, partition := range t.Partitions {
-			o := g.offsets[t.Topic][partition]
-			switch {
-			case o.pending > 0 || len(o.undecided) > 0:
-			case m.sight(g, sighted, topicPartition{t.Topic, partition}, o, since(o), retention) && now > 0,
-				o.expires >= 0 && now >= o.expires,
-				o.expires < 0 && retention >= 0 && now-since(o) >= int64(retention/time.Millisecond):
-				gone = append(gone, topicPartition{t.Topic, partition})
+		for _, index := range t.Partitions {
+			o := g.offsets[t.Topic][index]
+			if o.pending > 0 || len(o.undecided) > 0 {
+				continue
+			}
+			partition := topicPartition{topic: t.Topic, partition: index}
+			start := g.retentionStart(o)
+			agedInFuture := m.sight(g, sighted, partition, o, start, retention) && now > 0
+			if agedInFuture || o.isOlderThan(retention, start, now) {
+				gone = append(gone, partition)
 			}
 		}
 	}
 	return gone
+}
+
+// offsetsMayExpire reports whether it is known which offsets the members use. That holds for a group
+// that has no members or never had any, and for consumers outside a classic rebalance.
+func (g *group) offsetsMayExpire() bool {
+	if g.protocolType == "" || g.state == empty {
+		return true
+	}
+	return g.protocolType == consumerProtocol && (g.state == stable || g.state == reconciling)
+}
+
+// retentionStart returns the Unix ms of an offset's commit, or of its group's last member leaving if that is later.
+func (g *group) retentionStart(o *offset) int64 {
+	if g.state == empty && g.protocolType != "" {
+		return max(o.at, g.changed)
+	}
+	return o.at
+}
+
+// isOlderThan reports whether a retention has passed between two times in Unix ms. A negative retention
+// never passes. A time of expiry that the client has set replaces the retention.
+func (o *offset) isOlderThan(retention time.Duration, start, now int64) bool {
+	if o.expires >= 0 {
+		return now >= o.expires
+	}
+	return retention >= 0 && now-start >= retention.Milliseconds()
 }
 
 // DeletedTopic is a topic that was deleted. Another one may have its name by now.
@@ -114,28 +133,28 @@ func (m *Machine) RemoveTopics(now time.Time, topics ...DeletedTopic) Effects {
 		return Effects{}
 	}
 	m.begin(now)
-	deleted := make(map[string][]DeletedTopic, len(topics))
+	byName := make(map[string][]DeletedTopic, len(topics))
 	for _, t := range topics {
-		deleted[t.Name] = append(deleted[t.Name], t)
+		byName[t.Name] = append(byName[t.Name], t)
 	}
 	for _, g := range m.sorted() {
-		if s := g.share; s != nil {
-			for _, t := range topics {
-				s.ledger.forget(t.ID)
-			}
-			s.settle()
-		}
-		named := false
-		for topic := range g.offsets {
-			named = named || len(deleted[topic]) > 0
-		}
-		if !named {
-			continue // most groups: their offsets need not be sorted
-		}
-		gone := slices.DeleteFunc(g.places(""), func(p topicPartition) bool {
-			return !slices.ContainsFunc(deleted[p.topic], g.offsets[p.topic][p.partition].latest().isOf)
-		})
-		m.forget(g, gone, func(error) {})
+		g.membership.adapt(change{deletedTopics: topics})
+		m.forget(g, g.offsetsOfDeleted(byName), func(error) {})
 	}
 	return m.end()
+}
+
+// offsetsOfDeleted returns the partitions whose offsets belong to one of the deleted topics, which are given by name.
+func (g *group) offsetsOfDeleted(deleted map[string][]DeletedTopic) []topicPartition {
+	affected := false
+	for topic := range g.offsets {
+		affected = affected || len(deleted[topic]) > 0
+	}
+	if !affected {
+		return nil // most groups: their offsets need not be sorted
+	}
+	return slices.DeleteFunc(g.offsetPartitions(), func(p topicPartition) bool {
+		latest := g.offsets[p.topic][p.partition].latest()
+		return !slices.ContainsFunc(deleted[p.topic], latest.isOf)
+	})
 }

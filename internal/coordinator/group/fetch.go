@@ -21,8 +21,9 @@ import (
 // the client asks for stable offsets: who takes a partition over must not miss
 // the last commit of who had it, or it would put the offset back.
 
+// fetchOffsets responds at once, or after all writes so far if one of them concerns a requested offset.
 func (m *Machine) fetchOffsets(w waiter, req *kmsg.OffsetFetchRequest) {
-	if err := m.checkFetch(req); err != nil {
+	if err := (consumerRequests{m}).checkFetch(req); err != nil {
 		m.reply(w, Refuse(req, err))
 		return
 	}
@@ -169,7 +170,8 @@ func (g *group) listed(pending bool) []kmsg.OffsetFetchRequestGroupTopic {
 				t.Partitions = append(t.Partitions, partition)
 			}
 		}
-		if slices.Sort(t.Partitions); len(t.Partitions) > 0 {
+		slices.Sort(t.Partitions)
+		if len(t.Partitions) > 0 {
 			all = append(all, t)
 		}
 	}

@@ -29,7 +29,7 @@ func FuzzLoad(f *testing.F) {
 		f.Add(offsetKey.AppendTo(nil), offset.AppendTo(nil))
 	}
 	f.Add(groupKey("g"), []byte(nil))
-	f.Add(consumerKey(keySeal, "m"), Seal{Revision: 1, Topics: []string{"T*"}}.value())
+	f.Add(recordKey(keySeal, "m"), Seal{Revision: 1, Topics: []string{"T*"}}.value())
 	f.Add([]byte{0, 3, 0, 1, 'g'}, []byte{0, 0})
 
 	f.Fuzz(func(t *testing.T, key, value []byte) {
@@ -45,11 +45,11 @@ func FuzzLoad(f *testing.F) {
 		}
 		again := New(m.cfg)
 		for _, g := range m.groups {
-			if g.state == stable || g.logged {
-				if err := again.Load(Record{groupKey(g.name), g.record(assigned)}, epoch); err != nil {
+			if g.state == stable || g.hasRecords() {
+				if err := again.Load(Record{groupKey(g.name), generationOf(g)}, epoch); err != nil {
 					t.Fatalf("what was read can't be read again: %v", err)
 				}
-				a, b := g.record(assigned), again.groups[g.name].record(assigned)
+				a, b := generationOf(g), generationOf(again.groups[g.name])
 				if string(a) != string(b) {
 					t.Fatalf("%x was read, and was %x then", a, b)
 				}
@@ -79,6 +79,10 @@ func FuzzLoad(f *testing.F) {
 			}
 		}
 	})
+}
+
+func generationOf(g *group) []byte {
+	return g.asClassic().encodeGeneration((*classicMember).assignmentOrEmpty)
 }
 
 // FuzzHandle plays requests that bytes describe.

@@ -117,7 +117,7 @@ func (w *world) checkStats() {
 	have, want := w.m.Stats(), Stats{}
 	for _, g := range w.m.groups {
 		want.Groups[g.state]++
-		want.Members += len(g.order)
+		want.Members += g.membership.memberCount()
 	}
 	if have.Groups != want.Groups || have.Members != want.Members {
 		w.t.Errorf("seed %d: counted %+v, there are %+v", w.seed, have, want)
@@ -130,10 +130,11 @@ func (w *world) checkStats() {
 }
 
 // consistent checks a group against itself.
-func consistent(m *Machine, g *group) error {
-	if g.consumers != nil {
+func consistent(m *Machine, core *group) error {
+	if g, ok := core.membership.(*consumerGroup); ok {
 		return consistentConsumers(g)
 	}
+	g := core.asClassic()
 	joining, unsynced, votes, static := 0, 0, map[string]int{}, 0
 	for _, x := range g.order {
 		if g.members[x.id] != x {
@@ -154,7 +155,7 @@ func consistent(m *Machine, g *group) error {
 		for _, p := range x.protocols {
 			votes[p.name]++
 		}
-		if x.session.pos == 0 || m.timers.heap[x.session.pos-1] != &x.session {
+		if x.session.pos == 0 || m.timers.heap[x.session.pos-1] != &x.session.timer {
 			return fmt.Errorf("%s has no session", x.id)
 		}
 		if len(x.syncs) > 0 && g.state != completing {
@@ -175,13 +176,13 @@ func consistent(m *Machine, g *group) error {
 		return fmt.Errorf("its leader is %v", g.leader)
 	case (g.state == empty || g.state == dead) && !none, (g.state == stable || g.state == completing) && (none || g.protocol == nil):
 		return fmt.Errorf("it has %d members", len(g.order))
-	case (g.state == preparing) != (g.join.pos != 0):
-		return fmt.Errorf("its rebalance ends: %v", g.join.pos != 0)
-	case g.state == completing && g.sync.pos == 0 && !g.storing, g.unsynced > 0 && g.sync.pos == 0:
+	case (g.state == preparing) != (g.joinDeadline.pos != 0):
+		return fmt.Errorf("its rebalance ends: %v", g.joinDeadline.pos != 0)
+	case g.state == completing && g.syncDeadline.pos == 0 && !g.storingAssignment, g.unsynced > 0 && g.syncDeadline.pos == 0:
 		return fmt.Errorf("nobody waits for SyncGroups")
-	case g.state != completing && g.state != stable && (g.sync.pos != 0 || g.unsynced > 0):
+	case g.state != completing && g.state != stable && (g.syncDeadline.pos != 0 || g.unsynced > 0):
 		return fmt.Errorf("it waits for SyncGroups")
-	case g.state == preparing && !g.initial && g.allJoined():
+	case g.state == preparing && !g.initial.applies && g.allJoined():
 		return fmt.Errorf("all have joined")
 	case g.state == dead && g.writes == 0:
 		return fmt.Errorf("nobody deletes it")
@@ -260,7 +261,8 @@ func (l model) check(t *testing.T, m *Machine) {
 
 // checkGroup compares a group that is stable or empty, with nothing on its way,
 // with the log.
-func (l model) checkGroup(t *testing.T, g *group) {
+func (l model) checkGroup(t *testing.T, core *group) {
+	g := core.asClassic()
 	v, logged := l.groups[g.name]
 	if g.logged != logged {
 		t.Errorf("group %s is in the log: %v", g.name, logged)
@@ -269,14 +271,14 @@ func (l model) checkGroup(t *testing.T, g *group) {
 		return
 	}
 	var have, want strings.Builder
-	fmt.Fprint(&have, g.state, g.generation, g.kind, g.leader == nil)
+	fmt.Fprint(&have, g.state, g.generation, g.protocolType, g.leader == nil)
 	state := stable
 	if len(v.Members) == 0 {
 		state = empty
 	}
 	fmt.Fprint(&want, state, v.Generation, v.ProtocolType, v.Leader == nil)
 	for _, x := range g.order {
-		fmt.Fprintf(&have, " %s %q %v %v", x.id, assigned(x), x.sessionTimeout.Milliseconds(), x == g.leader)
+		fmt.Fprintf(&have, " %s %q %v %v", x.id, x.assignmentOrEmpty(), x.sessionTimeout.Milliseconds(), x == g.leader)
 	}
 	for _, x := range v.Members {
 		fmt.Fprintf(&want, " %s %q %v %v", x.MemberID, x.Assignment, x.SessionTimeoutMillis, x.MemberID == *v.Leader)

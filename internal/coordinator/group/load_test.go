@@ -31,8 +31,8 @@ func TestReadGroup(t *testing.T) {
 			continue
 		}
 		clear(record.Value) // the machine must have copied what it keeps
-		g := m.groups["g"]
-		got := fmt.Sprint(g.state, g.generation, g.kind, *g.protocol, g.leader.id, g.changed, g.subscribed("T2"), g.subscribed("T3"))
+		g := m.groups["g"].asClassic()
+		got := fmt.Sprint(g.state, g.generation, g.protocolType, *g.protocol, g.leader.id, g.changed, g.subscribes("T2"), g.subscribes("T3"))
 		for _, x := range g.order {
 			got += fmt.Sprintf(" %s %s %s %v %v %q %s", x.id, x.client.ID, x.client.Host, x.sessionTimeout, x.rebalanceTimeout, x.metadata("range"), x.assignment)
 			if x.instance != nil {
@@ -127,9 +127,9 @@ func TestLoadRefuses(t *testing.T) {
 	f([]byte{0}, nil, "no version")
 	f([]byte{0xff, 0xff}, nil, "no version")
 	f([]byte{0, 9, 0, 1, 'g'}, []byte("of a share group"), "")
-	f(consumerKey(keyEpoch, "g"), []byte{0, 1}, `consumer group "g", key 3: value has version 1`)
-	f(consumerKey(keyMember, "g"), nil, "truncated")
-	f(consumerKey(keyCurrent, "g", "x"), []byte{0, 0, 0, 0, 0, 1}, "truncated")
+	f(recordKey(keyEpoch, "g"), []byte{0, 1}, `consumer group "g", key 3: value has version 1`)
+	f(recordKey(keyMember, "g"), nil, "truncated")
+	f(recordKey(keyCurrent, "g", "x"), []byte{0, 0, 0, 0, 0, 1}, "truncated")
 	f([]byte{0x7f, 0xff}, []byte{0xff}, "")
 	f(offsetKey[:len(offsetKey)-1], whole, "offset key of version 1: truncated")
 	f(offsetKey, []byte{}, "no version")
@@ -167,8 +167,8 @@ func TestGroupTombstone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := m.groups["g"]
-	if err := consistent(m, g); err != nil || g.state != empty || g.generation != 0 || g.kind != "" || g.logged || len(g.offsets) != 1 {
+	g := m.groups["g"].asClassic()
+	if err := consistent(m, g.group); err != nil || g.state != empty || g.generation != 0 || g.protocolType != "" || g.logged || len(g.offsets) != 1 {
 		t.Errorf("%v: %+v", err, g)
 	}
 	if err := m.Load(Record{offsetKey.AppendTo(nil), nil}, epoch); err != nil || len(m.groups) != 0 {

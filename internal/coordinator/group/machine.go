@@ -1,8 +1,6 @@
 package group
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -72,19 +70,20 @@ type Effects struct {
 // from Load to Resign. It is not safe for concurrent use. The time that it is
 // given must never go back; where it does, it stands still.
 type Machine struct {
-	cfg       Config
-	groups    map[string]*group
-	undecided map[int64][]heldOffset // by producer
-	topics    *Topics
-	staged    map[string]staged // by group, until Loaded
-	maxWrite  int
-	timers    timers
-	expiry    timer    // the next look at the offsets' ages
-	queue     []*Write // on their way, in order
-	resigned  bool
-	stats     Stats
-	memory    account
-	seals     seals
+	cfg          Config
+	groups       map[string]*group
+	groupsByType map[groupType]int      // how many there are of each
+	undecided    map[int64][]heldOffset // by producer
+	topics       *Topics
+	staged       map[string]staged // by group, until Loaded
+	maxWrite     int
+	timers       timers
+	expiry       timer    // the next look at the offsets' ages
+	queue        []*Write // on their way, in order
+	resigned     bool
+	stats        Stats
+	memory       account
+	seals        seals
 
 	shareCounter uint64 // of the last state epoch of any share group
 
@@ -95,10 +94,18 @@ type Machine struct {
 
 // New makes a machine without groups. The configuration must be valid.
 func New(cfg Config) *Machine {
-	m := &Machine{cfg: cfg.WithDefaults(), groups: make(map[string]*group), undecided: make(map[int64][]heldOffset)}
-	m.topics, m.staged, m.maxWrite = NewTopics(nil), make(map[string]staged), maxWrite
+	m := &Machine{
+		cfg:          cfg.WithDefaults(),
+		groups:       make(map[string]*group),
+		groupsByType: make(map[groupType]int),
+		undecided:    make(map[int64][]heldOffset),
+		topics:       NewTopics(nil),
+		staged:       make(map[string]staged),
+		maxWrite:     maxWrite,
+		seals:        seals{enforced: make(map[string]Seal), stored: make(map[string]Seal)},
+	}
 	m.expiry.fire = m.expireOffsets
-	m.seals = seals{make(map[string]Seal), make(map[string]Seal), timer{fire: m.liftSeals}}
+	m.seals.check.fire = m.liftSeals
 	return m
 }
 
@@ -118,14 +125,9 @@ func (m *Machine) Loaded(now time.Time) Effects {
 	m.begin(now)
 	m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
 	for _, g := range m.sorted() {
-		for _, x := range g.order {
-			m.touch(x)
-			x.unheard = true
-		}
-		m.electLeader(g)
-		m.shrink(g)
+		g.asClassic().startAfterLoad()
 	}
-	m.buildStaged()
+	m.restoreStaged()
 	m.liftSeals()
 	m.memory.budget = m.cfg.Budget
 	m.memory.budget.Load(m.memory.bytes)
@@ -140,27 +142,18 @@ func (m *Machine) Configure(now time.Time, cfg Config) Effects {
 	}
 	m.begin(now)
 	before := m.cfg
-	cfg.NewMemberID, cfg.Term = before.NewMemberID, before.Term
+	cfg.NewMemberID = before.NewMemberID
+	cfg.Term = before.Term
 	m.cfg = cfg.WithDefaults()
 	if m.cfg.OffsetsRetention != before.OffsetsRetention || m.cfg.OffsetsRetentionCheck != before.OffsetsRetentionCheck {
 		m.timers.stop(&m.expiry)
 		m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
 	}
 	if m.cfg.MaxSize < before.MaxSize {
-		for _, g := range m.sorted() {
-			m.shrink(g)
-		}
+		m.adaptAll(change{maxSizeLowered: true})
 	}
-	m.reviewConsumerGroups()
+	m.reviewAssignments()
 	return m.end()
-}
-
-// shrink begins a rebalance of a group that has more members than it may have,
-// in which the last to come stay outside.
-func (m *Machine) shrink(g *group) {
-	if (g.state == completing || g.state == stable) && len(g.order) > m.cfg.MaxSize {
-		m.prepare(g)
-	}
 }
 
 // Handle takes in one request about exactly one group: JoinGroup, SyncGroup,
@@ -180,56 +173,16 @@ func (m *Machine) shrink(g *group) {
 // are copied.
 func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Effects {
 	if m.resigned {
-		return Effects{Replies: []Reply{{ref, Refuse(req, kerr.NotCoordinator)}}}
+		return Effects{Replies: []Reply{{Ref: ref, Resp: Refuse(req, kerr.NotCoordinator)}}}
 	}
 	m.begin(now)
-	one := call{waiter: waiter{ref, req.GetVersion()}, client: Client{ID: c.ID, Host: c.Host}, creator: c.Creator, req: req}
-	if name, changes := membersOf(req); changes {
-		m.serve(name, one)
-	} else if g := m.converting(req); g != nil {
-		g.out.queued = append(g.out.queued, one)
-	} else if !(shareRequests{m}).serve(one) {
-		m.dispatch(one)
-	}
+	m.route(call{
+		waiter:  waiter{ref: ref, version: req.GetVersion()},
+		client:  Client{ID: c.ID, Host: c.Host},
+		creator: c.Creator,
+		req:     req,
+	})
 	return m.end()
-}
-
-func (m *Machine) dispatch(c call) {
-	w := c.waiter
-	switch req := c.req.(type) {
-	case ConsumerHeartbeat:
-		m.consumerHeartbeat(c, req)
-	case *kmsg.ConsumerGroupDescribeRequest:
-		m.describeConsumers(w, req)
-	case *kmsg.JoinGroupRequest:
-		m.joinGroup(w, c.client, req)
-	case *kmsg.SyncGroupRequest:
-		m.syncGroup(w, c.creator, req)
-	case *kmsg.HeartbeatRequest:
-		m.heartbeat(w, req)
-	case *kmsg.LeaveGroupRequest:
-		m.leaveGroup(w, req)
-	case *kmsg.OffsetCommitRequest:
-		m.commit(w, c.creator, req, nil)
-	case MirrorCommit:
-		m.commitMirrored(w, req)
-	case *SealRequest:
-		m.seal(w, req.Seal)
-	case TxnCommit:
-		m.commit(w, c.creator, req.OffsetCommitRequest, &req.Transaction)
-	case *kmsg.OffsetFetchRequest:
-		m.fetchOffsets(w, req)
-	case *kmsg.DescribeGroupsRequest:
-		m.describe(w, req)
-	case *kmsg.ListGroupsRequest:
-		m.list(w, req)
-	case *kmsg.DeleteGroupsRequest:
-		m.deleteGroup(w, req)
-	case *kmsg.OffsetDeleteRequest:
-		m.deleteOffsets(w, req)
-	default:
-		panic("BUG: not a request about groups: " + kmsg.NameForKey(req.Key()))
-	}
 }
 
 // Stored tells the outcome of a Write: nil if it is committed. An error means
@@ -273,8 +226,8 @@ func (m *Machine) Tick(now time.Time) Effects {
 func (m *Machine) Next() time.Time { return m.timers.next() }
 
 // Resign ends the machine: the partition is led elsewhere, or what its log holds
-// is in doubt. Every pending request is answered with NOT_COORDINATOR. Handle
-// answers the same afterwards; Stored, Tick and RemoveTopics do nothing.
+// is in doubt. Every pending request gets NOT_COORDINATOR, and so does every later
+// one; Stored, Tick and RemoveTopics do nothing.
 func (m *Machine) Resign(now time.Time) Effects {
 	if m.resigned {
 		return Effects{}
@@ -282,12 +235,8 @@ func (m *Machine) Resign(now time.Time) Effects {
 	m.begin(now)
 	m.resigned = true
 	for _, g := range m.sorted() {
-		for _, x := range g.order {
-			m.answerJoins(g, x, joinError(kerr.NotCoordinator, x.id))
-			m.answerSyncs(x, synced{err: kerr.NotCoordinator})
-		}
-		m.refuseWaiting(g, kerr.NotCoordinator)
-		g.become(dead, m.now)
+		g.refuseAll(kerr.NotCoordinator)
+		g.enter(dead)
 	}
 	for _, w := range m.queue {
 		w.finish(kerr.NotCoordinator)
@@ -312,59 +261,8 @@ func (m *Machine) end() Effects {
 	return fx
 }
 
+// reply sends a response in the version of its request.
 func (m *Machine) reply(w waiter, resp kmsg.Response) {
 	resp.SetVersion(w.version)
-	m.fx.Replies = append(m.fx.Replies, Reply{w.ref, resp})
-}
-
-// write sends records about g to the log. done is called with the outcome.
-func (m *Machine) write(g *group, records []Record, done func(err error)) *Write {
-	g.writes++
-	g.kept = true
-	w := &Write{Records: records, Group: g.name, done: func(err error) {
-		g.writes--
-		done(err)
-	}}
-	m.queue = append(m.queue, w)
-	m.fx.Writes = append(m.fx.Writes, w)
-	return w
-}
-
-// sorted returns all groups, by name: whatever goes through all of them must do
-// so in the same order each time.
-func (m *Machine) sorted() []*group {
-	all := make([]*group, 0, len(m.groups))
-	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
-		all = append(all, m.groups[name])
-	}
-	return all
-}
-
-// open makes a group that nobody has used yet.
-func (m *Machine) open(name string) *group {
-	g := &group{
-		name:    name,
-		changed: m.now.UnixMilli(),
-		members: make(map[string]*member),
-		static:  make(map[string]*member),
-		pending: make(map[string]*timer),
-		votes:   make(map[string]int),
-		offsets: make(map[string]map[int32]*offset),
-		stats:   &m.stats,
-		memory:  footprint{account: &m.memory},
-	}
-	m.stats.Groups[g.state]++
-	g.memory.add(groupSize(name))
-	g.join.fire = func() { m.joinPhaseOver(g) }
-	g.sync.fire = func() { m.syncPhaseOver(g) }
-	g.out.retry.fire = func() { m.send(g) }
-	m.groups[name] = g
-	return g
-}
-
-// closeUnused forgets a group that came to nothing.
-func (m *Machine) closeUnused(g *group) {
-	if g.state == empty && !g.kept && len(g.pending) == 0 && m.groups[g.name] == g {
-		m.close(g)
-	}
+	m.fx.Replies = append(m.fx.Replies, Reply{Ref: w.ref, Resp: resp})
 }

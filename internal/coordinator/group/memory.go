@@ -4,16 +4,16 @@ import "github.com/raftsman/raftsman/internal/limits/budget"
 
 // Estimated bytes of memory, without strings, and with the entries in the maps that hold them.
 const (
-	groupBytes     = 1664
-	topicBytes     = 224 // of a group's offsets
-	offsetBytes    = 160
-	memberBytes    = 1024
-	pendingBytes   = 512
-	protocolBytes  = 96
-	nameBytes      = 48 // in a subscription
-	partitionBytes = 48 // in one set of a KIP-848 member
-	consumersBytes = 2048
-	elementBytes   = 96 // one element of a compiled regular expression
+	groupBytes      = 1664
+	topicBytes      = 224 // of a group's offsets
+	offsetBytes     = 160
+	memberBytes     = 1024
+	pendingBytes    = 512
+	protocolBytes   = 96
+	nameBytes       = 48   // in a subscription
+	partitionBytes  = 48   // in one set of a KIP-848 member
+	membershipBytes = 2048 // of a consumer or share group
+	elementBytes    = 96   // one element of a compiled regular expression
 
 	// nameCopies counts a group's name also for the responses that list all groups.
 	nameCopies = 4
@@ -35,19 +35,23 @@ type footprint struct {
 	members int64 // the part of total that is not the name or offsets
 	usual   int64 // the peak of members while the budget had room
 
-	consumers, subscribed int64 // parts of members: group.consumers and group.topics
+	protocol int64 // the part of members that is the protocol type, and a classic group's set of topics
 }
 
+// add counts n more bytes, or fewer if n is negative, in the group, its machine and the budget.
 func (f *footprint) add(n int64) {
-	if f.total += n; f.account != nil {
+	f.total += n
+	if f.account != nil {
 		f.account.bytes += n
 		f.account.budget.Add(n)
 	}
 }
 
+// addMembers is add for bytes that belong to the members.
 func (f *footprint) addMembers(n int64) {
 	f.add(n)
-	if f.members += n; f.account != nil && f.account.budget.Fits(0) {
+	f.members += n
+	if f.account != nil && f.account.budget.Fits(0) {
 		f.usual = max(f.usual, f.members)
 	}
 }
@@ -95,23 +99,8 @@ func memberSize(c Client, instance string, ps []protocol) int64 {
 	return int64(n)
 }
 
-func (x *member) size() int64 {
-	return memberSize(x.client, orEmpty(x.instance), x.protocols) + int64(len(x.assignment))
-}
-
-// countMember follows every change of a classic member.
-func (g *group) countMember(x *member) { g.memory.resize(&x.counted, x.size()) }
-
-// subscribedSize is that of the protocol type and of a classic group's set of topics.
-func (g *group) subscribedSize() int64 {
-	n := nameCopies * len(g.kind)
-	for name := range g.topics {
-		n += nameBytes + len(name)
-	}
-	return int64(n)
-}
-
-func (g *group) countSubscribed() { g.memory.resize(&g.memory.subscribed, g.subscribedSize()) }
+// protocolTypeSize counts the protocol type also for the responses that list all groups.
+func (g *group) protocolTypeSize() int64 { return int64(nameCopies * len(g.protocolType)) }
 
 func namesSize(names []string) (n int64) {
 	for _, name := range names {
@@ -119,32 +108,3 @@ func namesSize(names []string) (n int64) {
 	}
 	return n
 }
-
-// size leaves out the member's id, subscription and partitions.
-func (p *profile) size() int64 {
-	var ps []protocol
-	if p.classic != nil {
-		ps = p.classic.protocols
-	}
-	return memberSize(p.client, p.instance, ps) + int64(len(p.rack))
-}
-
-func (c *consumerGroup) size() int64 {
-	if c == nil {
-		return 0
-	}
-	n := int64(consumersBytes + partitionBytes*len(c.owners))
-	for id, x := range c.members {
-		n += x.profile.size() + int64(len(id)+partitionBytes*(len(x.target)+len(x.assigned)+len(x.revoking)))
-	}
-	for _, s := range c.subscriptions {
-		n += int64(nameBytes*len(s.names) + 2*len(s.key))
-	}
-	for _, p := range c.patterns {
-		n += p.size + int64(nameBytes*len(p.topics))
-	}
-	return n
-}
-
-// countConsumers follows every flush that changes a KIP-848 group.
-func (g *group) countConsumers() { g.memory.resize(&g.memory.consumers, g.consumers.size()) }

@@ -21,13 +21,8 @@ func newBudget(size int64) *budget.Budget {
 func checkMemory(m *Machine) error {
 	var all int64
 	for name, g := range m.groups {
-		members := g.subscribedSize() + g.consumers.size() + int64(pendingBytes*len(g.pending))
-		for _, x := range g.order {
-			members += x.size()
-		}
-		if g.share != nil {
-			members += g.share.size()
-		}
+		members, exact := membershipSize(g)
+		members += int64(pendingBytes * len(g.pendingIDs))
 		total := groupSize(name) + members
 		for topic, offsets := range g.offsets {
 			total += topicSize(topic)
@@ -35,8 +30,7 @@ func checkMemory(m *Machine) error {
 				total += o.size(name)
 			}
 		}
-		exact := (g.consumers == nil || !g.consumers.estimated) && (g.writes == 0 || longName(name) == 0)
-		exact = exact && (g.share == nil || !g.share.ledger.unsaved)
+		exact = exact && (g.writes == 0 || longName(name) == 0)
 		if exact && (g.memory.members != members || g.memory.total != total) {
 			return fmt.Errorf("group %.20s is counted as %+v, and has %d bytes, %d of them for members", name, g.memory, total, members)
 		}
@@ -46,6 +40,21 @@ func checkMemory(m *Machine) error {
 		return fmt.Errorf("the groups have %d bytes, and the machine or its budget counts otherwise: %d", all, m.memory.bytes)
 	}
 	return nil
+}
+
+// membershipSize returns what a membership takes, and whether its running count must be that by now.
+func membershipSize(core *group) (size int64, exact bool) {
+	switch g := core.membership.(type) {
+	case *consumerGroup:
+		return g.protocolTypeSize() + g.size(), !g.estimated
+	case *shareGroup:
+		return g.protocolTypeSize() + g.size(), !g.ledger.unsaved
+	}
+	g := core.asClassic()
+	for _, x := range g.order {
+		size += x.size()
+	}
+	return size + g.protocolSize(), true
 }
 
 func (r *rig) reloadWithBudget(size int64) {
@@ -140,7 +149,7 @@ func TestAssignmentNeedsRoom(t *testing.T) {
 	r.reloadWithBudget(16 << 10)
 	r.send(classicJoin("", ""))
 	r.pass(10 * time.Second)
-	g := r.m.groups["g"]
+	g := r.m.groups["g"].asClassic()
 	req := classicSync(g.leader.id, g.generation, "")
 	req.GroupAssignment[0].MemberAssignment = make([]byte, 32<<10)
 	if !r.refuses(req) {

@@ -64,72 +64,105 @@ type MirrorResponse struct {
 	Replaced []bool
 }
 
-// commitMirrored changes the offsets of a group that is not in use.
+// commitMirrored serves a MirrorCommit. It changes the offsets of a group that is not in use.
 func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 	g := m.groups[req.Group]
 	if g == nil {
 		g = m.open(req.Group)
-		defer m.closeUnused(g)
+		defer g.closeIfUnused()
 	}
-	resp := &MirrorResponse{InUse: len(g.order) > 0 || g.consumers != nil && len(g.consumers.members) > 0}
+	if !g.membership.groupType().commitsOffsets {
+		m.reply(w, &MirrorResponse{InUse: true})
+		return
+	}
+	plan := m.planMirrored(g, req)
 	respond := func(err *kerr.Error) {
-		resp.ErrorCode = code(err)
-		m.reply(w, resp)
-	}
-	claims := resp.InUse && req.Claim
-	var changes, claimed []offer
-	var removed []topicPartition
-	var err *kerr.Error
-	for i, o := range m.offers(g, req.OffsetCommitRequest) {
-		if t := m.topics.byName[o.topic]; t == nil || t.ID != o.topicID || o.partition < 0 || o.partition >= t.Partitions {
-			o.err = kerr.UnknownTopicID
-		}
-		old := g.offsets[o.topic][o.partition]
-		stored := old.fetch(o.partition, o.topicID, false).Offset
-		resp.Stored, err, o.epoch = append(resp.Stored, stored), cmp.Or(err, o.err), -1
-		own := m.ownOffset(o.topic, old)
-		resp.Own, o.origin = append(resp.Own, own), req.origin()
-		moves := o.offset > max(stored, -1) || req.replaces() && o.offset >= 0 && o.offset < stored
-		removes := req.Remove && stored >= 0 && !own
-		switch {
-		case old != nil && len(old.undecided) > 0:
-			resp.InUse = true
-		case old != nil && old.pending > 0: // what the log will have is not known yet
-			err = cmp.Or(err, kerr.UnstableOffsetCommit)
-		case claims && stored >= 0 && !own:
-			claimed = append(claimed, m.renewal(o.topicPartition, old))
-			claimed[len(claimed)-1].origin = m.clientOrigin(o.topic)
-		case (moves || removes) && req.outdated(i, stored):
-			err = cmp.Or(err, kerr.UnstableOffsetCommit)
-		case removes:
-			removed = append(removed, o.topicPartition)
-		case moves, stored >= 0 && o.offset == stored && (old.epoch < 0 || !own) && *o.metadata != *old.metadata:
-			changes = append(changes, o)
-		case stored >= 0 && m.renewalDue(old.at):
-			changes = append(changes, m.renewal(o.topicPartition, old))
-		}
+		plan.resp.ErrorCode = code(err)
+		m.reply(w, plan.resp)
 	}
 	switch {
-	case len(claimed) > 0:
-		m.storeMirrored(g, claimed, func(*kerr.Error) { respond(nil) }) // the next round repeats it
-	case resp.InUse:
+	case len(plan.claimed) > 0:
+		m.storeMirrored(g, plan.claimed, func(*kerr.Error) { respond(nil) }) // after a failure, the next round repeats it
+	case plan.resp.InUse:
 		respond(nil)
 	case len(g.name) > maxName:
 		respond(kerr.InvalidGroupID)
 	case g.state == dead:
 		respond(kerr.CoordinatorNotAvailable)
-	case err == nil && len(removed) > 0:
-		m.forget(g, removed, func(failed error) {
-			if failed != nil {
-				err = commitRefusal(failed)
+	case plan.err != nil:
+		respond(plan.err)
+	case len(plan.removed) > 0:
+		m.forget(g, plan.removed, func(err error) {
+			if err != nil {
+				respond(commitRefusal(err))
+			} else {
+				respond(nil)
 			}
-			respond(err)
 		})
-	case err != nil || len(changes) == 0:
-		respond(err)
+	case len(plan.changed) > 0:
+		m.storeMirrored(g, plan.changed, respond)
 	default:
-		m.storeMirrored(g, changes, respond)
+		respond(nil)
 	}
+}
+
+// mirrorPlan is what a MirrorCommit would do to a group's committed offsets.
+type mirrorPlan struct {
+	resp    *MirrorResponse // without its error code
+	claimed []offer         // stored offsets that become a client's own
+	changed []offer         // new offsets, and unchanged ones that are renewed
+	removed []topicPartition
+	err     *kerr.Error // the first one of any partition
+}
+
+// planMirrored compares the offsets of a MirrorCommit with the stored ones. It changes nothing.
+func (m *Machine) planMirrored(g *group, req MirrorCommit) mirrorPlan {
+	hasMembers := g.membership.memberCount() > 0
+	plan := mirrorPlan{resp: &MirrorResponse{InUse: hasMembers}}
+	for i, o := range m.offers(g, req.OffsetCommitRequest) {
+		o.epoch = -1 // the source's leader epochs mean nothing here
+		o.origin = req.origin()
+		if t := m.topics.byName[o.topic]; !t.hasPartition(o.partition) || t.ID != o.topicID {
+			o.err = kerr.UnknownTopicID
+		}
+		plan.err = cmp.Or(plan.err, o.err)
+
+		old := g.offsets[o.topic][o.partition]
+		stored := old.fetch(o.partition, o.topicID, false).Offset
+		own := m.ownOffset(o.topic, old)
+		plan.resp.Stored = append(plan.resp.Stored, stored)
+		plan.resp.Own = append(plan.resp.Own, own)
+
+		replaceable := stored >= 0 && !own
+		lowers := req.replaces() && o.offset >= 0 && o.offset < stored
+		moves := o.offset > max(stored, -1) || lowers
+		removes := req.Remove && replaceable
+		switch {
+		case old != nil && len(old.undecided) > 0:
+			plan.resp.InUse = true
+		case old != nil && old.pending > 0: // what the log will have is not known yet
+			plan.err = cmp.Or(plan.err, kerr.UnstableOffsetCommit)
+		case req.Claim && hasMembers && replaceable:
+			claimed := m.renewal(o.topicPartition, old)
+			claimed.origin = m.clientOrigin(o.topic)
+			plan.claimed = append(plan.claimed, claimed)
+		case (moves || removes) && req.outdated(i, stored):
+			plan.err = cmp.Or(plan.err, kerr.UnstableOffsetCommit)
+		case removes:
+			plan.removed = append(plan.removed, o.topicPartition)
+		case moves, stored >= 0 && o.offset == stored && old.takesMetadata(o.metadata, own):
+			plan.changed = append(plan.changed, o)
+		case stored >= 0 && m.renewalDue(old.at):
+			plan.changed = append(plan.changed, m.renewal(o.topicPartition, old))
+		}
+	}
+	return plan
+}
+
+// takesMetadata reports whether a mirror's metadata differs from the offset's, and may replace it. That of
+// a client's own offset with a leader epoch stays.
+func (o *offset) takesMetadata(metadata *string, own bool) bool {
+	return *metadata != *o.metadata && (o.epoch < 0 || !own)
 }
 
 // renewalDue reports whether a time in Unix ms is at least one period of renewal ago.
@@ -155,7 +188,8 @@ func (m *Machine) renewUnfollowed(g *group) {
 			continue
 		}
 		for partition, o := range partitions {
-			if o.known && o.pending == 0 && len(o.undecided) == 0 && o.expires < 0 && m.renewalDue(o.at) {
+			settled := o.known && o.pending == 0 && len(o.undecided) == 0
+			if settled && o.expires < 0 && m.renewalDue(o.at) {
 				due = append(due, m.renewal(topicPartition{topic, partition}, o))
 			}
 		}
@@ -186,8 +220,9 @@ func (m *Machine) storeMirrored(g *group, offers []offer, done func(*kerr.Error)
 		last := n == len(offers)
 		recs, accepted := encode(g, offers[:n])
 		offers = offers[n:]
-		m.write(g, recs, func(err error) {
-			if m.settleOffers(g, accepted, nil, err); err != nil {
+		g.write(recs, func(err error) {
+			m.settleOffers(g, accepted, nil, err)
+			if err != nil {
 				failed = cmp.Or(failed, commitRefusal(err))
 			}
 			if last {

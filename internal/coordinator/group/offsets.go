@@ -1,5 +1,10 @@
 package group
 
+import (
+	"maps"
+	"slices"
+)
+
 // committed is an offset as OffsetFetch sees it.
 type committed struct {
 	offset    int64
@@ -64,9 +69,10 @@ func (g *group) slot(topic string, partition int32) *offset {
 	return o
 }
 
-// settle notes that a write about the offset has come to an end.
-func (g *group) settle(topic string, partition int32, o *offset) {
-	if o.pending--; o.pending == 0 {
+// endOffsetWrite notes that a commit or tombstone of the offset has its outcome. It drops an offset of which nothing is left.
+func (g *group) endOffsetWrite(topic string, partition int32, o *offset) {
+	o.pending--
+	if o.pending == 0 {
 		o.sent = nil
 	}
 	g.countOffset(o)
@@ -94,6 +100,19 @@ type topicPartition struct {
 	partition int32
 }
 
+// offsetTopics returns the sorted topics in which the group has an offset, or will have one.
+func (g *group) offsetTopics() []string { return slices.Sorted(maps.Keys(g.offsets)) }
+
+// offsetPartitions returns the sorted partitions in which the group has an offset, or will have one.
+func (g *group) offsetPartitions() (all []topicPartition) {
+	for _, t := range g.listed(true) {
+		for _, partition := range t.Partitions {
+			all = append(all, topicPartition{topic: t.Topic, partition: partition})
+		}
+	}
+	return all
+}
+
 // maxTombstones bounds the records of one Write of tombstones, which is nobody's
 // request and may be about any number of offsets.
 const maxTombstones = 1000
@@ -101,17 +120,17 @@ const maxTombstones = 1000
 // forget writes tombstones for offsets that the group has or will have: those
 // on their way too, for they come before in the log. done is called once, when
 // the outcome of all is known, with the first error.
-func (m *Machine) forget(g *group, places []topicPartition, done func(err error)) {
-	if len(places) == 0 {
+func (m *Machine) forget(g *group, partitions []topicPartition, done func(err error)) {
+	if len(partitions) == 0 {
 		done(nil)
 		return
 	}
 	most := min(maxTombstones, 1+maxWrite/(1+len(g.name))) // each repeats the name
-	chunks := (len(places) + most - 1) / most
+	chunks := (len(partitions) + most - 1) / most
 	var first error
-	for len(places) > 0 {
-		chunk := places[:min(len(places), most)]
-		places = places[len(chunk):]
+	for len(partitions) > 0 {
+		chunk := partitions[:min(len(partitions), most)]
+		partitions = partitions[len(chunk):]
 		var recs records
 		offsets := make([]*offset, len(chunk))
 		for i, p := range chunk {
@@ -119,17 +138,18 @@ func (m *Machine) forget(g *group, places []topicPartition, done func(err error)
 			offsets[i] = g.slot(p.topic, p.partition)
 			offsets[i].pending++
 		}
-		m.write(g, recs.done(), func(err error) {
+		g.write(recs.done(), func(err error) {
 			for i, p := range chunk {
 				if err == nil {
 					offsets[i].known, offsets[i].undecided = false, nil
 				}
-				g.settle(p.topic, p.partition, offsets[i])
+				g.endOffsetWrite(p.topic, p.partition, offsets[i])
 			}
 			if first == nil {
 				first = err
 			}
-			if chunks--; chunks == 0 {
+			chunks--
+			if chunks == 0 {
 				done(first)
 			}
 		})

@@ -16,17 +16,30 @@ type Position struct {
 // Positions returns the committed offsets of all groups, in no order. It never returns nil.
 func (m *Machine) Positions() []Position {
 	all := []Position{}
-	for name, g := range m.groups {
-		all = append(all, g.share.positions()...)
-		for topic, partitions := range g.offsets {
-			subscribed := (g.consumers != nil || len(g.order) > 0) && g.subscribed(topic)
-			for partition, o := range partitions {
-				if o.known && o.offset >= 0 {
-					all = append(all, Position{
-						Group: name, Topic: topic, Partition: partition, Offset: o.offset, CommittedAt: o.at, Subscribed: subscribed, Replaceable: !m.ownOffset(topic, o),
-					})
-				}
+	for _, g := range m.groups {
+		all = append(all, g.membership.positions()...)
+		all = g.appendCommitted(all)
+	}
+	return all
+}
+
+// appendCommitted appends a Position for each committed offset. A negative offset is none.
+func (g *group) appendCommitted(all []Position) []Position {
+	for topic, partitions := range g.offsets {
+		subscribed := g.membership.memberCount() > 0 && g.membership.subscribes(topic)
+		for partition, o := range partitions {
+			if !o.known || o.offset < 0 {
+				continue
 			}
+			all = append(all, Position{
+				Group:       g.name,
+				Topic:       topic,
+				Partition:   partition,
+				Offset:      o.offset,
+				CommittedAt: o.at,
+				Subscribed:  subscribed,
+				Replaceable: !g.m.ownOffset(topic, o),
+			})
 		}
 	}
 	return all

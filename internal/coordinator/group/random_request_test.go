@@ -80,9 +80,9 @@ func (w *world) sync(c *client, id string, generation int32) kmsg.Request {
 	req.Version, req.Group, req.MemberID, req.Generation, req.InstanceID = min(c.version, 4), c.group, id, generation, c.instance
 	if c.leads {
 		g := w.m.groups[c.group]
-		for i := 0; g != nil && i < len(g.order); i++ {
+		for i := 0; g != nil && i < len(g.asClassic().order); i++ {
 			one := kmsg.NewSyncGroupRequestGroupAssignment()
-			one.MemberID, one.MemberAssignment = g.order[i].id, fmt.Appendf(nil, "%s/%d", c.group, generation)
+			one.MemberID, one.MemberAssignment = g.asClassic().order[i].id, fmt.Appendf(nil, "%s/%d", c.group, generation)
 			req.GroupAssignment = append(req.GroupAssignment, one)
 		}
 	}

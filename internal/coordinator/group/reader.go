@@ -17,17 +17,30 @@ type reader struct {
 	err      error
 }
 
+// fail marks the input as malformed, and drops the rest of it.
+func (r *reader) fail() {
+	if r.err == nil {
+		r.err = errTruncated
+	}
+	r.src = nil
+}
+
+// take returns the next n bytes without copying, or fails and returns nil.
 func (r *reader) take(n int) []byte {
 	if n < 0 || n > len(r.src) {
-		if r.err == nil {
-			r.err = errTruncated
-		}
-		r.src = nil
+		r.fail()
 		return nil
 	}
 	b := r.src[:n:n]
 	r.src = r.src[n:]
 	return b
+}
+
+func (r *reader) int8() int8 {
+	if b := r.take(1); b != nil {
+		return int8(b[0])
+	}
+	return 0
 }
 
 func (r *reader) int16() int16 {
@@ -54,7 +67,7 @@ func (r *reader) int64() int64 {
 func (r *reader) uvarint() int {
 	v, n := binary.Uvarint(r.src)
 	if n <= 0 || v > math.MaxInt32 {
-		r.take(-1)
+		r.fail()
 		return 0
 	}
 	r.src = r.src[n:]
@@ -107,7 +120,7 @@ func (r *reader) nullableString() *string {
 func (r *reader) count(size int) int {
 	n := max(r.length(true), 0)
 	if n > len(r.src)/size {
-		r.take(-1)
+		r.fail()
 		return 0
 	}
 	return n

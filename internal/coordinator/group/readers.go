@@ -27,15 +27,8 @@ type ReadPartition struct {
 // Readers returns the groups that read a topic, in no order.
 func (m *Machine) Readers() (all []Reader) {
 	for name, g := range m.groups {
-		r := Reader{Group: name, Share: g.share != nil, Topics: make(map[string]*ReadTopic)}
-		switch {
-		case g.share != nil:
-			r.addShares(g.share)
-		case g.consumers != nil:
-			r.addConsumers(g, m)
-		default:
-			r.addClassicMembers(g)
-		}
+		r := Reader{Group: name, Topics: make(map[string]*ReadTopic)}
+		g.membership.addReads(&r)
 		r.addOffsets(g)
 		if len(r.Topics) > 0 {
 			all = append(all, r)
@@ -55,51 +48,6 @@ func (r *Reader) assign(topic string, partition int32, member string) {
 	t := r.topic(topic)
 	t.Subscribed = true
 	t.Partitions[partition] = ReadPartition{Member: member}
-}
-
-func (r *Reader) addShares(s *shareGroup) {
-	for _, p := range s.positions() {
-		r.topic(p.Topic)
-	}
-	for name := range s.subscribed() {
-		r.topic(name).Subscribed = true
-	}
-}
-
-func (r *Reader) addConsumers(g *group, m *Machine) {
-	r.Settled = g.state == stable
-	for _, s := range g.consumers.subscriptions {
-		for _, name := range s.topics() {
-			r.topic(name).Subscribed = true
-		}
-	}
-	for p, owner := range g.consumers.owners {
-		if topic := m.topics.byID[p.topic]; topic != nil {
-			r.assign(topic.Name, p.index, owner.member.id)
-		}
-	}
-}
-
-func (r *Reader) addClassicMembers(g *group) {
-	if g.kind != consumerProtocol || len(g.order) == 0 {
-		return
-	}
-	r.Settled = g.state == stable
-	for name := range g.topics {
-		r.topic(name).Subscribed = true
-	}
-	for name := range g.offsets {
-		if g.subscribed(name) { // also if the subscriptions cannot be read
-			r.topic(name).Subscribed = true
-		}
-	}
-	for _, x := range g.order {
-		places, _, readable := readAssignment(x.assignment)
-		r.Settled = r.Settled && readable
-		for _, p := range places {
-			r.assign(p.topic, p.partition, x.id)
-		}
-	}
 }
 
 // addOffsets must follow the members. A negative offset is none.

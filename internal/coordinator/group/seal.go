@@ -99,7 +99,7 @@ func (m *Machine) liftSeals() {
 }
 
 func (m *Machine) writeSeal(mirror string, value []byte, done func(error)) {
-	w := &Write{Records: []Record{{consumerKey(keySeal, mirror), value}}, done: done}
+	w := &Write{Records: []Record{{recordKey(keySeal, mirror), value}}, done: done}
 	m.queue, m.fx.Writes = append(m.queue, w), append(m.fx.Writes, w)
 }
 
@@ -119,7 +119,8 @@ func (m *Machine) loadSeal(mirror string, value []byte) error {
 		return fmt.Errorf("seal of mirror %q: unknown version %d", mirror, version)
 	}
 	s := Seal{mirror, r.int64(), r.int64(), r.strings(), r.strings()}
-	if r.tags(nil); r.err != nil {
+	r.tags(nil)
+	if r.err != nil {
 		return fmt.Errorf("seal of mirror %q: %w", mirror, r.err)
 	}
 	m.seals.enforced[mirror], m.seals.stored[mirror] = s, s
@@ -157,31 +158,12 @@ func (m *Machine) refuseSealed(offers []offer, transactional bool) {
 	}
 }
 
-// admitSealed refuses the deletion of a group that has offsets of a sealed topic, and a change of a share
-// group's start offsets in one. It then returns false.
-func (m *Machine) admitSealed(g *group, c call) bool {
-	var topics []string
-	var shared []SharePartition
-	switch req := c.req.(type) {
-	case ShareOffsets:
-		if kmsg.Key(req.Key()) != kmsg.DescribeShareGroupOffsets {
-			shared = req.Partitions
-		}
-	case *kmsg.DeleteGroupsRequest:
-		if g != nil && g.share != nil {
-			shared = g.share.ledger.list(initializing, initialized)
-		} else if g != nil {
-			topics = slices.Sorted(maps.Keys(g.offsets))
-		}
-	default:
-		return true
-	}
-	for _, p := range shared {
-		topics = append(topics, p.Topic)
-	}
+// refuseIfSealed responds with ErrSealed and returns true if one of the topics is sealed. The request
+// is a DeleteGroups or ShareOffsets that would change offsets in them.
+func (m *Machine) refuseIfSealed(c call, topics []string) bool {
 	i := slices.IndexFunc(topics, m.sealed)
 	if i < 0 {
-		return true
+		return false
 	}
 	resp := Refuse(c.req, ErrSealed)
 	message := fmt.Sprintf("Topic %s is sealed for a switch, so its offsets cannot change: finish or cancel raftsman mirror switch first.", topics[i])
@@ -192,5 +174,5 @@ func (m *Machine) admitSealed(g *group, c call) bool {
 		resp.Groups[0].ErrorMessage = &message
 	}
 	m.reply(c.waiter, resp)
-	return false
+	return true
 }

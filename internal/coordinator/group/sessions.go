@@ -2,8 +2,7 @@ package group
 
 import "time"
 
-// sessionGrace is the least that a member has left with a new coordinator that has
-// not heard it yet: time to find that one.
+// sessionGrace is the least time that a member gets to find a new coordinator.
 const sessionGrace = time.Second
 
 // Sessions are those of a group's members, for the machine that comes after this
@@ -20,41 +19,46 @@ type Session struct {
 	Left   time.Duration
 }
 
-// Sessions tells those of all groups with members. Ask before Resign.
+// sessionTimer fires when a member has been silent for its session timeout.
+type sessionTimer struct {
+	timer
+	restored bool // the member was loaded from the log, and has sent nothing since
+}
+
+// memberSession is a member's session, with the timer that ends it.
+type memberSession struct {
+	Session
+	timer *sessionTimer
+}
+
+// renew restarts the session.
+func (t *sessionTimer) renew(m *Machine, timeout time.Duration) {
+	t.restored = false
+	m.timers.set(&t.timer, m.now.Add(timeout))
+}
+
+// of describes the timer as the session of a member.
+func (t *sessionTimer) of(member string, now time.Time) memberSession {
+	return memberSession{Member: member, Left: max(t.at.Sub(now), 0), timer: t}
+}
+
+// Sessions returns those of all groups with members. Call it before Resign.
 func (m *Machine) Sessions(now time.Time) []Sessions {
-	if m.resigned {
-		return nil
-	}
 	var all []Sessions
 	for _, g := range m.sorted() {
-		if len(g.order) == 0 && (g.consumers == nil || len(g.consumers.members) == 0) && (g.share == nil || len(g.share.members) == 0) {
-			continue
+		var members []Session
+		for _, s := range g.membership.sessions(now) {
+			members = append(members, s.Session)
 		}
-		s := Sessions{Group: g.name, Generation: g.generation, Members: make([]Session, len(g.order))}
-		for i, x := range g.order {
-			left := x.sessionTimeout
-			if !x.waits() {
-				left = min(left, max(x.session.at.Sub(now), 0))
-			}
-			s.Members[i] = Session{x.id, left}
+		if len(members) > 0 {
+			all = append(all, Sessions{Group: g.name, Generation: g.generation, Members: members})
 		}
-		for _, x := range g.sortedConsumers() {
-			s.Members = append(s.Members, Session{x.id, max(x.session.at.Sub(now), 0)})
-		}
-		for _, x := range g.share.sorted() {
-			s.Members = append(s.Members, Session{x.id, max(x.session.at.Sub(now), 0)})
-		}
-		all = append(all, s)
 	}
 	return all
 }
 
-// Inherit takes in what the machine before this one knew of sessions, at any time
-// after Loaded. It counts for members that this machine has from the log and has
-// not heard yet: their sessions end when they would have, or in a moment if that is
-// later; and those that the log has and the other machine had no more are gone.
-// Groups that are not named are not touched, nor those that have had a newer
-// generation since: what is told comes from a machine before the last one.
+// Inherit imports the sessions of the previous machine, at any time after Loaded. It ignores the
+// sessions of an older generation than the group has, because they come from a still earlier machine.
 func (m *Machine) Inherit(now time.Time, all []Sessions) Effects {
 	if m.resigned {
 		return Effects{}
@@ -62,36 +66,24 @@ func (m *Machine) Inherit(now time.Time, all []Sessions) Effects {
 	m.begin(now)
 	for _, s := range all {
 		g := m.groups[s.Group]
-		if g == nil || s.Generation != 0 && s.Generation < g.generation {
-			continue
-		}
-		left := make(map[string]time.Duration, len(s.Members))
-		for _, x := range s.Members {
-			left[x.Member] = max(x.Left, sessionGrace)
-		}
-		for _, x := range g.order {
-			if at := m.now.Add(left[x.id]); x.unheard && at.Before(x.session.at) {
-				m.timers.set(&x.session, at)
-			}
-		}
-		for _, x := range g.sortedConsumers() {
-			if at := m.now.Add(left[x.id]); x.unheard && at.Before(x.session.at) {
-				m.timers.set(&x.session, at)
-			}
-		}
-		for _, x := range g.share.sorted() {
-			if at := m.now.Add(left[x.id]); x.unheard && at.Before(x.session.at) {
-				m.timers.set(&x.session, at)
-			}
+		if g != nil && (s.Generation == 0 || s.Generation >= g.generation) {
+			g.importSessions(s.Members)
 		}
 	}
 	return m.end()
 }
 
-// sortedConsumers is empty for a classic group.
-func (g *group) sortedConsumers() []*consumer {
-	if g.consumers == nil {
-		return nil
+// importSessions shortens the sessions of the members that have sent nothing since they were loaded. Each ends
+// when it would have, but not within sessionGrace. A member that the previous machine no longer had expires at once.
+func (g *group) importSessions(previous []Session) {
+	left := make(map[string]time.Duration, len(previous))
+	for _, s := range previous {
+		left[s.Member] = max(s.Left, sessionGrace)
 	}
-	return g.consumers.sorted()
+	for _, s := range g.membership.sessions(g.m.now) {
+		end := g.m.now.Add(left[s.Member])
+		if s.timer.restored && end.Before(s.timer.at) {
+			g.m.timers.set(&s.timer.timer, end)
+		}
+	}
 }

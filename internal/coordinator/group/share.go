@@ -3,18 +3,17 @@ package group
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/raftsman/raftsman/internal/coordinator/assignor"
 )
 
-// shareProtocol is the type and the protocol type of a share group.
+// shareProtocol is the protocol type of a share group.
 const shareProtocol = "share"
+
+var shareType = groupType{name: "share"}
 
 // ShareConfig holds Kafka's settings for share groups. The zero value of a field means its default.
 type ShareConfig struct {
@@ -28,19 +27,24 @@ func (c ShareConfig) withDefaults() ShareConfig {
 	return c
 }
 
-// shareGroup is a KIP-932 group. Of its group it uses the name, state, generation, outbox and memory.
+// shareGroup is the membership of a KIP-932 group, whose members share partitions as a queue. Its
+// positions are start offsets, which the partitions store.
 type shareGroup struct {
-	m       *Machine
-	g       *group
+	*group
+
 	members map[string]*shareMember
 	ledger  *ledger
 
-	calls    []*shareCall // whose responses are not in the outbox yet
-	wake     timer        // ends the wait of a heartbeat
+	calls []*shareCall // whose responses are not in the outbox yet
+	wake  timer        // ends the wait of a heartbeat
+
+	// What the requests and timers since the last flush have left to do.
 	review   review
-	expired  bool // a member's session has ended
-	newEpoch bool // the generation is not stored yet
-	unsaved  map[string]recordKinds
+	overdue  bool                   // a member's session has ended
+	newEpoch bool                   // the generation is not stored yet
+	unsaved  map[string]recordKinds // by member id
+
+	counted int64 // bytes in the group's footprint
 }
 
 type shareMember struct {
@@ -50,132 +54,144 @@ type shareMember struct {
 	epoch, previous int32
 	target          partitionSet // in the group's epoch
 	assigned        partitionSet // in the member's epoch
-	session         timer
-	silent, unheard bool
+	session         sessionTimer
+	sessionExpired  bool // the next flush removes it
 }
 
-// shareCall is a request that a share group has accepted.
-type shareCall struct {
-	call
-	// respond is nil while the call waits for a task. Each flush calls it, until it returns a response.
-	respond func() kmsg.Response
-	buries  bool // it is a DeleteGroups whose partitions are deleted
-}
-
-func newShareGroup(m *Machine, g *group) *shareGroup {
-	s := &shareGroup{m: m, g: g, members: map[string]*shareMember{}, unsaved: map[string]recordKinds{}, review: always}
-	s.ledger, s.wake.fire = newLedger(m, g.name, s.settle), s.settle
-	g.share, g.kind, g.kept = s, shareProtocol, true
-	g.countSubscribed()
-	m.stats.ShareGroups++
-	return s
-}
-
-func (s *shareGroup) timing() Timing { return s.m.cfg.Share.Groups[s.g.name].or(s.m.cfg.Share.Timing) }
-
-// sorted accepts a nil group.
-func (s *shareGroup) sorted() []*shareMember {
-	if s == nil {
-		return nil
+// newShareGroup converts a group without members.
+func newShareGroup(core *group) *shareGroup {
+	g := &shareGroup{
+		group:   core,
+		members: make(map[string]*shareMember),
+		unsaved: make(map[string]recordKinds),
+		review:  always,
 	}
-	return slices.SortedFunc(maps.Values(s.members), func(a, b *shareMember) int { return cmp.Compare(a.id, b.id) })
+	g.ledger = newLedger(core.m, core.name, g.settle)
+	g.wake.fire = g.settle
+	core.convert(g, shareProtocol)
+	return g
 }
 
-func (s *shareGroup) add(x *shareMember) {
+func (g *shareGroup) groupType() groupType { return shareType }
+
+func (g *shareGroup) memberCount() int { return len(g.members) }
+
+func (g *shareGroup) sessions(now time.Time) (all []memberSession) {
+	for _, x := range g.sorted() {
+		all = append(all, x.session.of(x.id, now))
+	}
+	return all
+}
+
+// subscribes is always false, because the members do not use committed offsets.
+func (g *shareGroup) subscribes(string) bool { return false }
+
+// admitCommit refuses every commit, as Kafka does.
+func (g *shareGroup) admitCommit(*kmsg.OffsetCommitRequest, bool) *kerr.Error {
+	return kerr.GroupIDNotFound
+}
+
+// adapt assigns again after the topics have changed, and drops deleted topics from the ledger.
+func (g *shareGroup) adapt(c change) {
+	switch {
+	case c.assignmentInputs:
+		g.review = max(g.review, ifTargetsChange)
+		g.settle()
+	case len(c.deletedTopics) > 0:
+		for _, t := range c.deletedTopics {
+			g.ledger.forget(t.ID)
+		}
+		g.settle()
+	}
+}
+
+// refuseWaiting fails all accepted requests. Their commands may still take effect.
+func (g *shareGroup) refuseWaiting(err *kerr.Error) {
+	for _, c := range g.calls {
+		g.m.reply(c.waiter, Refuse(c.req, err))
+	}
+	g.calls = nil
+}
+
+// addReads adds the topics with start offsets or subscribers, without their partitions.
+func (g *shareGroup) addReads(r *Reader) {
+	r.Share = true
+	for _, p := range g.positions() {
+		r.topic(p.Topic)
+	}
+	for name := range g.subscribedTopics() {
+		r.topic(name).Subscribed = true
+	}
+}
+
+// positions returns the partitions that may have a start offset of the group.
+func (g *shareGroup) positions() (all []Position) {
+	subscribed := g.subscribedTopics()
+	for _, p := range g.ledger.list(initializing, initialized) {
+		if g.ledger.slot(p).fresh {
+			continue
+		}
+		all = append(all, Position{
+			Group:       g.name,
+			Topic:       p.Topic,
+			Partition:   p.Index,
+			Subscribed:  subscribed[p.Topic],
+			Share:       true,
+			Replaceable: !g.ledger.own(p.TopicID),
+		})
+	}
+	return all
+}
+
+// timing returns the group's own session timeout and heartbeat interval, or the defaults.
+func (g *shareGroup) timing() Timing { return g.m.cfg.Share.Groups[g.name].or(g.m.cfg.Share.Timing) }
+
+// sorted returns the members by id.
+func (g *shareGroup) sorted() []*shareMember {
+	return slices.SortedFunc(maps.Values(g.members), func(a, b *shareMember) int { return cmp.Compare(a.id, b.id) })
+}
+
+// add adds a member and starts its session. The caller has it stored.
+func (g *shareGroup) add(x *shareMember) {
 	x.session.fire = func() {
-		x.silent, s.expired = true, true
-		s.settle()
+		x.sessionExpired = true
+		g.overdue = true
+		g.settle()
 	}
-	s.members[x.id] = x
-	s.m.stats.Members++
-	s.renew(x)
+	g.members[x.id] = x
+	g.m.stats.Members++
+	g.renewSession(x)
 }
 
-func (s *shareGroup) renew(x *shareMember) {
-	x.silent, x.unheard = false, false
-	s.m.timers.set(&x.session, s.m.now.Add(s.timing().SessionTimeout))
+// renewSession restarts a member's session.
+func (g *shareGroup) renewSession(x *shareMember) {
+	x.sessionExpired = false
+	x.session.renew(g.m, g.timing().SessionTimeout)
 }
 
-func (s *shareGroup) remove(x *shareMember) {
-	s.m.timers.stop(&x.session)
-	delete(s.members, x.id)
-	s.unsaved[x.id], s.review = allRecords, always
-	s.m.stats.Members--
+// remove removes a member. The next flush deletes its records, and starts a new epoch.
+func (g *shareGroup) remove(x *shareMember) {
+	g.m.timers.stop(&x.session.timer)
+	delete(g.members, x.id)
+	g.unsaved[x.id] = allRecords
+	g.review = always
+	g.m.stats.Members--
 }
 
-func (s *shareGroup) accept(c call) *shareCall {
-	s.calls = append(s.calls, &shareCall{call: c})
-	return s.calls[len(s.calls)-1]
-}
-
-// refuseCalls fails all accepted requests. Their commands may still take effect.
-func (s *shareGroup) refuseCalls(err *kerr.Error) {
-	for _, c := range s.calls {
-		s.m.reply(c.waiter, Refuse(c.req, err))
-	}
-	s.calls = nil
-}
-
-// settle follows every event. Unless the outbox is busy, it assigns, and flushes what has changed.
-// Responses and commands leave after the flush is stored.
-func (s *shareGroup) settle() {
-	g := s.g
-	if g.state == dead || g.out.busy() {
-		return
-	}
-	s.ledger.release()
-	if s.expired {
-		s.removeSilent()
-	}
-	if s.review != never || s.ledger.due {
-		s.ledger.plan(s.subscribed(), s.kept())
-	}
-	if s.review != never || s.ledger.unsaved {
-		s.retarget()
-	}
-	s.calls = slices.DeleteFunc(s.calls, s.hold)
-	if len(s.members) == 0 {
-		g.enter(empty)
-	} else {
-		g.enter(stable)
-	}
-	g.out.records = s.takeUnsaved()
-	if s.ledger.flushed(); g.out.busy() {
-		s.count()
-		s.m.send(g)
-		return
-	}
-	s.ledger.release()
-	s.m.release(g)
-	s.buryIfDeleted()
-}
-
-// hold moves a call's response to the outbox, if it is ready.
-func (s *shareGroup) hold(c *shareCall) bool {
-	if c.respond == nil {
-		return false
-	}
-	resp := c.respond()
-	if resp != nil {
-		s.g.out.held = append(s.g.out.held, heldReply{c.call, resp})
-	}
-	return resp != nil
-}
-
-func (s *shareGroup) removeSilent() {
-	s.expired = false
-	for _, x := range s.sorted() {
-		if x.silent {
-			s.m.stats.ExpiredMembers++
-			s.remove(x)
+// removeOverdue removes the members whose sessions have ended, unless they have sent a heartbeat since.
+func (g *shareGroup) removeOverdue() {
+	for _, x := range g.sorted() {
+		if x.sessionExpired {
+			g.m.stats.ExpiredMembers++
+			g.remove(x)
 		}
 	}
 }
 
-// subscribed returns the names that any member subscribes to.
-func (s *shareGroup) subscribed() map[string]bool {
-	all := map[string]bool{}
-	for _, x := range s.members {
+// subscribedTopics returns the names that any member subscribes to.
+func (g *shareGroup) subscribedTopics() map[string]bool {
+	all := make(map[string]bool)
+	for _, x := range g.members {
 		for _, name := range x.names {
 			all[name] = true
 		}
@@ -183,68 +199,17 @@ func (s *shareGroup) subscribed() map[string]bool {
 	return all
 }
 
-// kept returns the names of the ledger's topics, without those that a deletion may be about.
-func (s *shareGroup) kept() map[string]bool {
-	if s.deleting() || s.awaits(kmsg.DeleteShareGroupOffsets) {
-		return nil
-	}
-	all := map[string]bool{}
-	for id, t := range s.ledger.topics {
-		if s.m.topics.byID[id] != nil && !slices.ContainsFunc(t.slots, func(s slot) bool { return s.status == deleting }) {
-			all[t.name] = true
-		}
-	}
-	return all
-}
-
-// retarget assigns the initialized partitions, separately for each subscription.
-func (s *shareGroup) retarget() {
-	alike := map[string][]*shareMember{}
-	for _, x := range s.sorted() {
-		key := string(appendStrings(nil, x.names))
-		alike[key] = append(alike[key], x)
-	}
-	for _, members := range alike {
-		s.assign(members, s.ledger.assignable(members[0].names))
-	}
-	if s.review == always {
-		s.g.generation, s.g.changed, s.newEpoch = s.g.generation%math.MaxInt32+1, s.m.now.UnixMilli(), true
-		s.m.stats.Rebalances++
-	}
-	s.review = never
-}
-
-func (s *shareGroup) assign(members []*shareMember, partitions partitionSet) {
-	previous := make([][]int, len(members))
-	for i, x := range members {
-		for _, p := range x.target {
-			if at, found := slices.BinarySearchFunc(partitions, p, partitionID.compare); found {
-				previous[i] = append(previous[i], at)
-			}
-		}
-	}
-	for i, list := range assignor.Share(len(partitions), previous) {
-		target := make(partitionSet, len(list))
-		for j, at := range list {
-			target[j] = partitions[at]
-		}
-		if x := members[i]; !slices.Equal(target, x.target) {
-			x.target, s.review = target, always
-			s.unsaved[x.id] |= targetRecord
-		}
-	}
-}
-
+// size estimates a member's memory.
 func (x *shareMember) size() int64 {
-	return memberSize(x.client, x.id, nil) + namesSize(x.names) + int64(len(x.rack)+partitionBytes*max(len(x.target), len(x.assigned)))
+	partitions := max(len(x.target), len(x.assigned))
+	return memberSize(x.client, x.id, nil) + namesSize(x.names) + int64(len(x.rack)+partitionBytes*partitions)
 }
 
-func (s *shareGroup) size() int64 {
-	n := consumersBytes + s.ledger.size()
-	for _, x := range s.members {
-		n += x.size()
+// size estimates the memory of the members and the ledger.
+func (g *shareGroup) size() int64 {
+	size := membershipBytes + g.ledger.size()
+	for _, x := range g.members {
+		size += x.size()
 	}
-	return n
+	return size
 }
-
-func (s *shareGroup) count() { s.g.memory.resize(&s.g.memory.consumers, s.size()) }

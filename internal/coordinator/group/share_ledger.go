@@ -21,6 +21,8 @@ const (
 	ledgerFactor = 24
 )
 
+var errLedgerFull = fail(kerr.GroupMaxSizeReached, "The share group has too many topics and partitions: delete its offsets of unused topics, or use several groups.")
+
 // A ledger records which partitions hold state of a share group, and sends them commands.
 type ledger struct {
 	m      *Machine
@@ -103,16 +105,17 @@ func (l *ledger) growth(t *Topic) int64 {
 	return max(n, 0)
 }
 
-// admit checks that a group has room for distinct topics, and for more bytes of memory.
-func (l *ledger) admit(by budget.Creator, group string, topics []string, more int64) *failure {
-	var n int64
+// admit checks that the ledger's record has room for some distinct topics. The budget must have room
+// for them, and for otherGrowth more bytes.
+func (l *ledger) admit(by budget.Creator, topics []string, otherGrowth int64) *failure {
+	var recordGrowth int64
 	for _, name := range topics {
-		n += l.growth(l.m.topics.byName[name])
+		recordGrowth += l.growth(l.m.topics.byName[name])
 	}
-	if n > 0 && l.recordSize()+n > maxLedger {
-		return fail(kerr.GroupMaxSizeReached, "The share group has too many topics and partitions: delete its offsets of unused topics, or use several groups.")
+	if recordGrowth > 0 && l.recordSize()+recordGrowth > maxLedger {
+		return errLedgerFull
 	}
-	if err := l.m.admitMembers(by, group, ledgerFactor*n+more); err != nil {
+	if err := l.m.admitMembers(by, l.group, ledgerFactor*recordGrowth+otherGrowth); err != nil {
 		return fail(kerr.GroupMaxSizeReached, "%v.", err)
 	}
 	return nil

@@ -5,60 +5,81 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/model/share"
 )
 
-// mirror is commitMirrored for start offsets. It reads them first, so that unchanged ones cost no write.
+// mirror is commitMirrored for start offsets. It queries them first, so that unchanged ones cost no write.
 func (r shareRequests) mirror(c call, req MirrorCommit) {
-	var partitions []SharePartition
-	for _, t := range req.Topics {
+	partitions := req.sharePartitions()
+	g, f := r.openForReset(c.creator, req.Group, partitions)
+	if f == errShareMembers { // a promotion still needs to know where the group has offsets
+		g, f = r.find(req.Group)
+	}
+	if f != nil {
+		r.m.reply(c.waiter, new(MirrorResponse).with(f))
+		return
+	}
+	accepted := g.accept(c)
+	epochBefore := g.ledger.epoch
+	g.ledger.query(partitions, true, func() {
+		if slices.Contains(g.calls, accepted) { // it may have been refused meanwhile
+			g.applyMirrored(accepted, req, partitions, g.ledger.epoch != epochBefore)
+		}
+	})
+}
+
+// sharePartitions returns the start offsets of the request, in its order.
+func (c MirrorCommit) sharePartitions() (partitions []SharePartition) {
+	for _, t := range c.Topics {
 		for _, p := range t.Partitions {
 			partitions = append(partitions, SharePartition{Topic: t.Topic, TopicID: t.TopicID, Index: p.Partition, Start: p.Offset})
 		}
 	}
-	for i, finished := range req.Finished {
-		partitions[i].Finished, partitions[i].AsksFinished = finished, true
+	for i, finished := range c.Finished {
+		partitions[i].Finished = finished
+		partitions[i].AsksFinished = true
 	}
+	return partitions
+}
+
+// with adds a failure, which may be nil, to the response. Members, or a group of another type, only mean InUse.
+func (resp *MirrorResponse) with(f *failure) *MirrorResponse {
+	switch {
+	case f == nil:
+	case f == errShareMembers || f.code == kerr.GroupIDNotFound:
+		resp.InUse = true
+	default:
+		resp.ErrorCode = f.code.Code
+	}
+	return resp
+}
+
+// applyMirrored sends the commands that bring the queried partitions to the mirror's state, and responds with
+// their outcome. overtaken says that another command was issued during the query, so its results may be stale.
+func (g *shareGroup) applyMirrored(c *shareCall, req MirrorCommit, queried []SharePartition, overtaken bool) {
 	resp := new(MirrorResponse)
-	response := func(f *failure) kmsg.Response {
-		if resp.InUse = f != nil && (f == errShareMembers || f.code == kerr.GroupIDNotFound); f != nil && !resp.InUse {
-			resp.ErrorCode = f.code.Code
-		}
-		return resp
-	}
-	s, f := r.openEmpty(c.creator, req.Group, partitions)
-	if f == errShareMembers { // a promotion still needs to know where the group has offsets
-		s, f = r.find(req.Group)
-	}
-	if f != nil {
-		r.m.reply(c.waiter, response(f))
+	worked := g.ledger.workedHere(req, queried)
+	commands, outdated := g.ledger.planMirrored(req, queried, worked, resp)
+	if _, f := (shareRequests{g.m}).openForReset(c.creator, g.name, commands); f != nil {
+		c.finish(resp.with(f))
 		return
 	}
-	accepted, epoch := s.accept(c), s.ledger.epoch
-	s.ledger.query(partitions, true, func() {
-		if !slices.Contains(s.calls, accepted) {
-			return
+	mayUndo := len(commands) > 0 && (req.replaces() || req.Finished != nil)
+	if outdated || mayUndo && overtaken {
+		c.finish(resp.with(fail(kerr.UnstableOffsetCommit, "The start offsets have changed.")))
+		return
+	}
+	g.ledger.trackMirrored(queried, commands)
+	for _, p := range commands {
+		g.ledger.track(g.m.topics.byID[p.TopicID])
+		keepsStart := p.Op == share.Advance && p.Result.Found && p.Start <= p.Result.Start
+		if !worked[p.TopicID] && !keepsStart {
+			g.ledger.setOrigin(p.TopicID, req.origin())
 		}
-		worked := s.ledger.workedHere(req, partitions)
-		commands, outdated := s.ledger.planMirrored(req, partitions, worked, resp)
-		_, f := r.openEmpty(c.creator, req.Group, commands)
-		// A command that was issued during the query may have changed what that has read.
-		if f == nil && (outdated || (req.replaces() || req.Finished != nil) && len(commands) > 0 && epoch != s.ledger.epoch) {
-			f = fail(kerr.UnstableOffsetCommit, "The start offsets have changed.")
-		}
-		if f != nil {
-			accepted.finish(response(f))
-			return
-		}
-		s.ledger.trackMirrored(partitions, commands)
-		for _, p := range commands {
-			if s.ledger.track(r.m.topics.byID[p.TopicID]); !worked[p.TopicID] && (p.Op != share.Advance || !p.Result.Found || p.Start > p.Result.Start) {
-				s.ledger.setOrigin(p.TopicID, req.origin())
-			}
-		}
-		s.ledger.command(commands, true, func() { accepted.finish(response(cmp.Or(firstFailure(commands), firstFailure(partitions)))) })
+	}
+	g.ledger.command(commands, true, func() {
+		c.finish(resp.with(cmp.Or(firstFailure(commands), firstFailure(queried))))
 	})
 }
 
@@ -77,19 +98,26 @@ func (l *ledger) workedHere(req MirrorCommit, queried []SharePartition) map[[16]
 	return worked
 }
 
-// planMirrored puts the results of a query into resp, and returns the commands that req needs.
+// planMirrored puts the results of a query into resp, and returns the commands that req needs. worked is
+// from workedHere. outdated says that a start offset which would change is not what req expects.
 func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, worked map[[16]byte]bool, resp *MirrorResponse) (commands []SharePartition, outdated bool) {
 	for i, p := range queried {
-		stored, own := int64(share.Unset), l.own(p.TopicID)
+		own := l.own(p.TopicID)
+		stored := int64(share.Unset)
 		if p.Result.Found {
 			stored = p.Result.Start
 		}
-		resp.Stored, resp.Own = append(resp.Stored, stored), append(resp.Own, own)
+		resp.Stored = append(resp.Stored, stored)
+		resp.Own = append(resp.Own, own)
 		// An equal state of a client's is taken over, or a later redrive would make it look like work done here.
-		replace := p.Finished != "" && (p.Finished != p.Result.Finished || own) && p.Result.Code == 0 && !p.Result.Archiving && !worked[p.TopicID]
+		isNews := p.Finished != "" && (p.Finished != p.Result.Finished || own)
+		takesReset := p.Result.Code == 0 && !p.Result.Archiving
+		replace := isNews && takesReset && !worked[p.TopicID]
 		if req.Finished != nil {
-			replace = replace && (req.Reopens[i] || req.replaces() || p.Finished.From(p.Start, 0).Start >= stored)
-			resp.Sums, resp.Replaced = append(resp.Sums, p.Result.Finished.Sum()), append(resp.Replaced, replace)
+			mayLower := req.Reopens[i] || req.replaces()
+			replace = replace && (mayLower || p.Finished.From(p.Start, 0).Start >= stored)
+			resp.Sums = append(resp.Sums, p.Result.Finished.Sum())
+			resp.Replaced = append(resp.Replaced, replace)
 		}
 		switch {
 		case req.Remove && !own && l.slot(p).status != absent:
@@ -103,7 +131,8 @@ func (l *ledger) planMirrored(req MirrorCommit, queried []SharePartition, worked
 		default:
 			continue
 		}
-		commands, outdated = append(commands, p), outdated || req.outdated(i, stored)
+		commands = append(commands, p)
+		outdated = outdated || req.outdated(i, stored)
 	}
 	// Unless all of a topic's partitions are deleted, the deleted ones are initialized again.
 	if i := slices.IndexFunc(queried, func(p SharePartition) bool { return p.Result.Code != 0 || p.Result.Archiving }); req.Remove && i >= 0 {

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,9 +38,6 @@ func ArchivingResult() ShareResult {
 
 var errShareMembers = fail(kerr.NonEmptyGroup, "The share group has members: stop them first.")
 
-// finish responds after the next flush.
-func (c *shareCall) finish(resp kmsg.Response) { c.respond = func() kmsg.Response { return resp } }
-
 func offsetsResponse(partitions []SharePartition, f *failure) kmsg.Response {
 	if f != nil {
 		return &ShareOffsetsResponse{ErrorCode: f.code.Code, ErrorMessage: &f.message}
@@ -49,6 +45,7 @@ func offsetsResponse(partitions []SharePartition, f *failure) kmsg.Response {
 	return &ShareOffsetsResponse{Partitions: partitions}
 }
 
+// firstFailure returns that of the first partition whose result is an error, or nil.
 func firstFailure(partitions []SharePartition) *failure {
 	if i := slices.IndexFunc(partitions, func(p SharePartition) bool { return p.Result.Code != 0 }); i >= 0 {
 		return partitions[i].failure()
@@ -56,154 +53,162 @@ func firstFailure(partitions []SharePartition) *failure {
 	return nil
 }
 
+// topicNamesOf returns the topic of each partition, in order and with repetitions.
+func topicNamesOf(partitions []SharePartition) []string {
+	names := make([]string, len(partitions))
+	for i, p := range partitions {
+		names[i] = p.Topic
+	}
+	return names
+}
+
+// offsets serves ShareOffsets. Only a reset creates a missing group.
 func (r shareRequests) offsets(c call, req ShareOffsets) {
-	s, f := r.find(req.Group)
 	key := kmsg.Key(req.Key())
-	if key == kmsg.AlterShareGroupOffsets {
-		s, f = r.openEmpty(c.creator, req.Group, req.Partitions)
+	if key != kmsg.DescribeShareGroupOffsets && r.m.refuseIfSealed(c, topicNamesOf(req.Partitions)) {
+		return
+	}
+	isRedrive := len(req.Partitions) == 1 && req.Partitions[0].Op == share.Redrive
+	g, f := r.find(req.Group)
+	if key == kmsg.AlterShareGroupOffsets && !isRedrive {
+		g, f = r.openForReset(c.creator, req.Group, req.Partitions)
 	}
 	if f != nil {
-		if key == kmsg.DescribeShareGroupOffsets && f.code == kerr.GroupIDNotFound {
-			f = nil
+		if key == kmsg.DescribeShareGroupOffsets && !isRedrive && f.code == kerr.GroupIDNotFound {
+			f = nil // as in Kafka, such a group has no offsets
 		}
 		r.m.reply(c.waiter, offsetsResponse(nil, f))
 		return
 	}
-	switch accepted := s.accept(c); key {
-	case kmsg.DescribeShareGroupOffsets:
-		s.describeOffsets(accepted, req)
-	case kmsg.AlterShareGroupOffsets:
-		s.reset(req.Partitions, func() { accepted.finish(offsetsResponse(req.Partitions, nil)) })
+	switch accepted := g.accept(c); {
+	case isRedrive:
+		g.redrive(accepted, req.Partitions)
+	case key == kmsg.DescribeShareGroupOffsets:
+		g.describeOffsets(accepted, req)
+	case key == kmsg.AlterShareGroupOffsets:
+		g.resetOffsets(accepted, req.Partitions)
 	default:
-		named := map[[16]byte]bool{}
-		for _, p := range req.Partitions {
-			named[p.TopicID] = true
-		}
-		partitions := slices.DeleteFunc(s.ledger.list(initializing, initialized, deleting), func(p SharePartition) bool { return !named[p.TopicID] })
-		s.deleteState(accepted, partitions, func(f *failure) { accepted.finish(offsetsResponse(partitions, f)) })
+		g.deleteOffsets(accepted, req.Partitions)
 	}
 }
 
-// openEmpty finds or creates a group whose start offsets may be set in some partitions.
-func (r shareRequests) openEmpty(by budget.Creator, name string, partitions []SharePartition) (*shareGroup, *failure) {
-	var topics []string
+// openForReset finds or creates a group whose start offsets may be set in some partitions. Those must
+// exist, and the group must have no members.
+func (r shareRequests) openForReset(by budget.Creator, name string, partitions []SharePartition) (*shareGroup, *failure) {
 	for _, p := range partitions {
-		if t := r.m.topics.byID[p.TopicID]; t == nil || p.Index < 0 || p.Index >= t.Partitions {
+		if !r.m.topics.byID[p.TopicID].hasPartition(p.Index) {
 			return nil, fail(kerr.CoordinatorLoadInProgress, "The coordinator does not know partition %d of topic %s yet.", p.Index, p.Topic)
 		}
-		topics = append(topics, p.Topic)
 	}
-	s, f := r.open(by, name, sortedNames(topics), 0)
-	if f == nil && len(s.members) > 0 {
+	g, f := r.open(by, name, sortedNames(topicNamesOf(partitions)), 0)
+	if f == nil && len(g.members) > 0 {
 		return nil, errShareMembers
 	}
-	return s, f
+	return g, f
 }
 
-// reset follows openEmpty in the same event.
-func (s *shareGroup) reset(partitions []SharePartition, done func()) {
+// resetOffsets sends each partition its new start offset. openForReset must have accepted them in the same event.
+func (g *shareGroup) resetOffsets(c *shareCall, partitions []SharePartition) {
 	for i, p := range partitions {
-		s.ledger.track(s.m.topics.byID[p.TopicID])
-		s.ledger.claim(p.Topic)
+		g.ledger.track(g.m.topics.byID[p.TopicID])
+		g.ledger.claim(p.Topic)
 		partitions[i].Op = share.Reset
 	}
-	s.ledger.command(partitions, true, done)
+	g.ledger.command(partitions, true, func() { c.finish(offsetsResponse(partitions, nil)) })
 }
 
-func (s *shareGroup) describeOffsets(c *shareCall, req ShareOffsets) {
-	partitions := slices.DeleteFunc(req.Partitions, func(p SharePartition) bool { return s.ledger.slot(p).status == absent })
+// describeOffsets queries the requested partitions in which the group may have state.
+func (g *shareGroup) describeOffsets(c *shareCall, req ShareOffsets) {
+	partitions := slices.DeleteFunc(req.Partitions, func(p SharePartition) bool { return g.ledger.slot(p).status == absent })
 	if req.All {
-		partitions = s.ledger.list(initializing, initialized)
+		partitions = g.ledger.list(initializing, initialized)
 	}
 	for i := range partitions {
 		partitions[i].Report = req.Report
 		partitions[i].AsksFinished = req.AsksFinished
 	}
-	s.ledger.query(partitions, true, func() {
+	g.ledger.query(partitions, true, func() {
 		for i, p := range partitions {
-			// Without a code, because a backup or a mirror must not fail for a partition that has no state.
-			if f := s.ledger.slot(p).refused; f != nil && p.Result.Code == 0 && !p.Result.Found {
-				partitions[i].Result.Message = f.message
+			// A partition that has refused the group says why. It gets no error code, because a backup
+			// or a mirror must not fail for a partition that has no state.
+			if refused := g.ledger.slot(p).refused; refused != nil && p.Result.hasNoState() {
+				partitions[i].Result.Message = refused.message
 			}
 		}
 		c.finish(offsetsResponse(partitions, nil))
 	})
 }
 
-// deleteState deletes nothing unless all partitions respond and have no dead letters waiting. In that
-// case done gets no failure, and the partitions have their results.
-func (s *shareGroup) deleteState(c *shareCall, partitions []SharePartition, done func(*failure)) {
-	if len(s.members) > 0 {
+// deleteOffsets deletes the group's state in all partitions of the requested partitions' topics.
+func (g *shareGroup) deleteOffsets(c *shareCall, requested []SharePartition) {
+	topics := make(map[[16]byte]bool)
+	for _, p := range requested {
+		topics[p.TopicID] = true
+	}
+	partitions := g.ledger.list(initializing, initialized, deleting)
+	partitions = slices.DeleteFunc(partitions, func(p SharePartition) bool { return !topics[p.TopicID] })
+	g.deleteState(c, partitions, func(f *failure) { c.finish(offsetsResponse(partitions, f)) })
+}
+
+// deleteState deletes the group's state in some partitions, and calls done(nil) when each has its result.
+// It deletes nothing, and passes the reason to done, if the group has members, or if a first query shows
+// that a partition does not respond or has dead letters waiting.
+func (g *shareGroup) deleteState(c *shareCall, partitions []SharePartition, done func(*failure)) {
+	if len(g.members) > 0 {
 		done(errShareMembers)
 		return
 	}
-	s.ledger.query(partitions, true, func() {
+	g.ledger.query(partitions, true, func() {
 		for i, p := range partitions {
-			if partitions[i].Op = share.Delete; p.Result.Archiving {
+			partitions[i].Op = share.Delete
+			if p.Result.Archiving {
 				partitions[i].Result = ArchivingResult()
 			}
 		}
 		switch f := firstFailure(partitions); {
-		case !slices.Contains(s.calls, c):
-		case len(s.members) > 0:
+		case !slices.Contains(g.calls, c): // the request was refused meanwhile
+		case len(g.members) > 0:
 			done(errShareMembers)
 		case f != nil:
 			done(f)
 		default:
-			s.ledger.command(partitions, true, func() { done(nil) })
+			g.ledger.command(partitions, true, func() { done(nil) })
 		}
 	})
 }
 
-// deleting reports whether a DeleteGroups is under way.
-func (s *shareGroup) deleting() bool { return s.awaits(kmsg.DeleteGroups) }
-
-// awaits reports whether a request with the key waits for a task.
-func (s *shareGroup) awaits(key kmsg.Key) bool {
-	return slices.ContainsFunc(s.calls, func(c *shareCall) bool { return c.respond == nil && kmsg.Key(c.req.Key()) == key })
-}
-
-func (s *shareGroup) deleteGroup(c call) {
-	if s.g.state == dead || s.deleting() {
-		s.m.reply(c.waiter, s.deletionResponse(errDeleting))
+// delete first deletes the group's state in all partitions. completeDeletion does the rest.
+func (g *shareGroup) delete(c call) {
+	if g.m.refuseIfSealed(c, topicNamesOf(g.ledger.list(initializing, initialized))) {
 		return
 	}
-	accepted, partitions := s.accept(c), s.ledger.list(initializing, initialized, deleting)
-	s.deleteState(accepted, partitions, func(f *failure) {
-		if f = cmp.Or(f, firstFailure(partitions)); f != nil {
-			accepted.finish(s.deletionResponse(f))
+	if g.state == dead || g.awaitsTask(kmsg.DeleteGroups) {
+		g.m.reply(c.waiter, deletionResponse(g.name, errDeleting.code, errDeleting.message))
+		return
+	}
+	accepted := g.accept(c)
+	partitions := g.ledger.list(initializing, initialized, deleting)
+	g.deleteState(accepted, partitions, func(f *failure) {
+		if f == nil {
+			f = firstFailure(partitions)
 		}
-		accepted.buries = f == nil
+		if f != nil {
+			accepted.finish(deletionResponse(g.name, f.code, f.message))
+			return
+		}
+		accepted.erasesGroup = true
 	})
 }
 
-func (s *shareGroup) deletionResponse(f *failure) kmsg.Response {
-	one := kmsg.DeleteGroupsResponseGroup{Group: s.g.name, ErrorCode: code(f.code), ErrorMessage: orNull(f.message)}
-	return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{one}}
-}
-
-// buryIfDeleted completes a DeleteGroups. The outbox must not be busy.
-func (s *shareGroup) buryIfDeleted() {
-	i := slices.IndexFunc(s.calls, func(c *shareCall) bool { return c.buries })
+// completeDeletion erases the group if a DeleteGroups has deleted all its state, and refuses all other
+// accepted requests. The outbox must be idle.
+func (g *shareGroup) completeDeletion() {
+	i := slices.IndexFunc(g.calls, func(c *shareCall) bool { return c.erasesGroup })
 	if i < 0 {
 		return
 	}
-	w := s.calls[i].waiter
-	s.calls = slices.Delete(s.calls, i, i+1)
-	s.refuseCalls(errDeleting.code)
-	s.m.bury(s.g, func(err *kerr.Error) { s.m.reply(w, s.deletionResponse(&failure{code: err})) })
-}
-
-// positions accepts a nil group.
-func (s *shareGroup) positions() (all []Position) {
-	if s == nil {
-		return nil
-	}
-	subscribed := s.subscribed()
-	for _, p := range s.ledger.list(initializing, initialized) {
-		if !s.ledger.slot(p).fresh {
-			all = append(all, Position{Group: s.g.name, Topic: p.Topic, Partition: p.Index, Subscribed: subscribed[p.Topic], Share: true, Replaceable: !s.ledger.own(p.TopicID)})
-		}
-	}
-	return all
+	deletion := g.calls[i]
+	g.calls = slices.Delete(g.calls, i, i+1)
+	g.refuseWaiting(errDeleting.code)
+	g.erase(func(err *kerr.Error) { g.m.reply(deletion.waiter, deletionResponse(g.name, err, "")) })
 }

@@ -26,52 +26,87 @@ const (
 //	| topics × origin int16, unless all are 0
 const ledgerTag = 10_000
 
+// shareFormats are the records of a share group.
+var shareFormats = map[int16]recordFormat{
+	keyShareMember:      {named: true, decode: decodeShareMember},
+	keyShareEpoch:       {decode: decodeShareEpoch},
+	keyShareTargetEpoch: {decode: decodeEpoch},
+	keyShareTarget:      {named: true, decode: decodeTarget},
+	keyShareCurrent:     {named: true, decode: decodeShareCurrent},
+	keyShareLedger:      {decode: decodeLedger},
+}
+
 // takeUnsaved encodes what has changed, in an order that is safe to load from any prefix.
-func (s *shareGroup) takeUnsaved() (all []Record) {
-	if !s.newEpoch && !s.ledger.unsaved && len(s.unsaved) == 0 {
+func (g *shareGroup) takeUnsaved() []Record {
+	if !g.newEpoch && !g.ledger.unsaved && len(g.unsaved) == 0 {
 		return nil
 	}
-	add := func(value []byte, kind int16, names ...string) {
-		all = append(all, Record{consumerKey(kind, s.g.name, names...), value})
-	}
-	ids := slices.Sorted(maps.Keys(s.unsaved))
-	each := func(kind recordKinds, key int16, value func(*shareMember) []byte) {
+	list := recordList{group: g.name}
+	ids := slices.Sorted(maps.Keys(g.unsaved))
+	addMembers := func(kind recordKinds, key int16, encode func(*shareMember) []byte) {
 		for _, id := range ids {
-			if x := s.members[id]; x == nil {
-				add(nil, key, id)
-			} else if s.unsaved[id]&kind != 0 {
-				add(endStruct(value(x)), key, id)
+			switch x := g.members[id]; {
+			case x == nil:
+				list.delete(key, id)
+			case g.unsaved[id]&kind != 0:
+				list.put(encode(x), key, id)
 			}
 		}
 	}
-	if s.newEpoch {
-		const hash = 0 // of Kafka's metadata
-		add(endStruct(kbin.AppendInt64(kbin.AppendInt32(newValue(), s.g.generation), hash)), keyShareEpoch)
+	if g.newEpoch {
+		list.put(shareEpochValue(g.generation), keyShareEpoch)
 	}
-	if s.ledger.unsaved {
-		add(s.ledger.value(), keyShareLedger)
+	if g.ledger.unsaved {
+		list.put(g.ledger.value(), keyShareLedger)
 	}
-	each(memberRecord, keyShareMember, func(x *shareMember) []byte {
-		b := appendOptional(newValue(), x.rack)
-		return appendStrings(appendString(appendString(b, x.client.ID), x.client.Host), x.names)
-	})
-	each(targetRecord, keyShareTarget, func(x *shareMember) []byte { return appendPartitions(newValue(), x.target, nil) })
-	if s.newEpoch {
-		add(epochValue(s.g.generation, s.g.changed), keyShareTargetEpoch)
+	addMembers(memberRecord, keyShareMember, (*shareMember).memberValue)
+	addMembers(targetRecord, keyShareTarget, func(x *shareMember) []byte { return targetValue(x.target) })
+	if g.newEpoch {
+		list.put(epochValue(g.generation, g.changed), keyShareTargetEpoch)
 	}
-	each(currentRecord, keyShareCurrent, func(x *shareMember) []byte {
-		b := kbin.AppendInt32(kbin.AppendInt32(newValue(), x.epoch), x.previous)
-		return appendPartitions(kbin.AppendInt8(b, int8(reconciled)), x.assigned, nil)
-	})
-	s.newEpoch, s.ledger.unsaved, s.unsaved = false, false, map[string]recordKinds{}
-	return all
+	addMembers(currentRecord, keyShareCurrent, (*shareMember).currentValue)
+
+	g.newEpoch = false
+	g.ledger.unsaved = false
+	g.unsaved = make(map[string]recordKinds)
+	return list.records
 }
 
-// shareTombstones delete a share group without members.
-func shareTombstones(name string) []Record {
-	return []Record{{Key: consumerKey(keyShareEpoch, name)}, {Key: consumerKey(keyShareTargetEpoch, name)}, {Key: consumerKey(keyShareLedger, name)}}
+func (g *shareGroup) tombstones() []Record {
+	list := recordList{group: g.name}
+	list.delete(keyShareEpoch)
+	list.delete(keyShareTargetEpoch)
+	list.delete(keyShareLedger)
+	return list.records
 }
 
+// shareEpochValue is the value of keyShareEpoch.
+func shareEpochValue(epoch int32) []byte {
+	const hash = 0 // of Kafka's metadata
+	b := kbin.AppendInt32(newValue(), epoch)
+	b = kbin.AppendInt64(b, hash)
+	return endStruct(b)
+}
+
+// memberValue is the value of keyShareMember.
+func (x *shareMember) memberValue() []byte {
+	b := appendOptional(newValue(), x.rack)
+	b = appendString(b, x.client.ID)
+	b = appendString(b, x.client.Host)
+	b = appendStrings(b, x.names)
+	return endStruct(b)
+}
+
+// currentValue is the value of keyShareCurrent.
+func (x *shareMember) currentValue() []byte {
+	b := kbin.AppendInt32(newValue(), x.epoch)
+	b = kbin.AppendInt32(b, x.previous)
+	b = kbin.AppendInt8(b, int8(reconciled))
+	b = appendPartitions(b, x.assigned, nil)
+	return endStruct(b)
+}
+
+// value is the value of keyShareLedger: Kafka's lists of topics by status, and then the field ledgerTag.
 func (l *ledger) value() []byte {
 	var lists [deleting + 1][][]byte // Kafka's, by status
 	own := kbin.AppendInt64(kbin.AppendInt64(nil, int64(l.epoch.Term)), int64(l.epoch.Counter))
@@ -84,7 +119,8 @@ func (l *ledger) value() []byte {
 		packed := make([]byte, len(t.slots))
 		for i, s := range t.slots {
 			indexes[s.status] = append(indexes[s.status], int32(i))
-			if packed[i] = byte(s.status) << 1; s.fresh {
+			packed[i] = byte(s.status) << 1
+			if s.fresh {
 				packed[i]++
 			}
 		}
@@ -114,76 +150,113 @@ type storedLedger struct {
 	topics map[[16]byte]*ledgerTopic
 }
 
-// shareValue decodes the values that differ from those of a KIP-848 group.
-func (r *reader) shareValue(kind int16) (v any) {
-	switch kind {
-	case keyShareMember:
-		v = &shareMember{rack: r.string(), client: Client{ID: r.string(), Host: r.string()}, names: sortedNames(r.strings())}
-	case keyShareEpoch:
-		v = storedEpoch{r.int32(), r.int64()}
-	case keyShareCurrent:
-		epoch, previous, _ := r.int32(), r.int32(), r.take(1)
-		v = storedCurrent{epoch: epoch, previous: previous, assigned: r.partitions(nil, 0)}
-	case keyShareLedger:
-		return r.ledger()
-	}
+// decodeShareMember returns a *shareMember with the fields of keyShareMember.
+func decodeShareMember(r *reader) any {
+	x := new(shareMember)
+	x.rack = r.string()
+	x.client.ID = r.string()
+	x.client.Host = r.string()
+	x.names = sortedNames(r.strings())
 	r.tags(nil)
-	return v
+	return x
 }
 
-func (r *reader) ledger() (l storedLedger) {
+// decodeShareEpoch returns a storedEpoch.
+func decodeShareEpoch(r *reader) any {
+	stored := storedEpoch{epoch: r.int32()}
+	r.int64() // the hash of Kafka's metadata
+	r.tags(nil)
+	return stored
+}
+
+// decodeShareCurrent returns a storedCurrent.
+func decodeShareCurrent(r *reader) any {
+	var stored storedCurrent
+	stored.epoch = r.int32()
+	stored.previous = r.int32()
+	r.int8() // the progress, which is always reconciled
+	stored.assigned = r.partitions(nil, 0)
+	r.tags(nil)
+	return stored
+}
+
+// minTopicBytes is the least size of a topic in a stored list: its id and two lengths.
+const minTopicBytes = 18
+
+// decodeLedger returns a storedLedger. It skips Kafka's three lists of topics, and reads the field ledgerTag.
+func decodeLedger(r *reader) any {
 	for status := initializing; status <= deleting; status++ {
-		for range r.count(18) {
-			if _, _ = r.uuid(), r.rawString(); status != deleting {
+		for range r.count(minTopicBytes) {
+			r.uuid()
+			r.rawString()
+			if status != deleting {
 				r.int32s()
 			}
 			r.tags(nil)
 		}
 	}
+	var stored storedLedger
 	r.tags(func(tag int, value []byte) {
-		if tag != ledgerTag {
-			return
+		if tag == ledgerTag {
+			stored, r.err = decodeLedgerField(value)
 		}
-		own := reader{src: value, flexible: true}
-		l = storedLedger{share.Epoch{Term: uint64(own.int64()), Counter: uint64(own.int64())}, map[[16]byte]*ledgerTopic{}}
-		var ordered []*ledgerTopic
-		for range own.count(18) {
-			id, t := own.uuid(), &ledgerTopic{name: own.string()}
-			for _, b := range own.bytes() {
-				t.slots = append(t.slots, slot{status: slotStatus(b >> 1 & 3), fresh: b&1 != 0})
-			}
-			l.topics[id], ordered = t, append(ordered, t)
-		}
-		if len(own.src) > 0 {
-			for _, t := range ordered {
-				t.origin = origin(own.int16())
-			}
-		}
-		r.err = own.err
 	})
-	return l
+	return stored
 }
 
-// restore takes from the staged records what belongs to the group.
-func (s *shareGroup) restore(records staged) {
-	epoch, _ := takeStaged[storedEpoch](records, keyShareEpoch, "")
-	targets, _ := takeStaged[storedEpoch](records, keyShareTargetEpoch, "")
-	stored, _ := takeStaged[storedLedger](records, keyShareLedger, "")
-	s.g.generation, s.g.changed, s.ledger.epoch = max(epoch.epoch, 0), max(targets.tagged, 0), stored.epoch
-	maps.Copy(s.ledger.topics, stored.topics)
-	for _, k := range records.sorted() {
-		if x, ok := records[k].(*shareMember); ok {
-			delete(records, k)
-			current, _ := takeStaged[storedCurrent](records, keyShareCurrent, k.name)
-			x.target, _ = takeStaged[partitionSet](records, keyShareTarget, k.name)
-			x.id, x.epoch, x.previous, x.assigned = k.name, current.epoch, current.previous, current.assigned
-			s.add(x)
-			x.unheard = true
-			s.g.enter(stable)
+// decodeLedgerField decodes the format that is shown at ledgerTag.
+func decodeLedgerField(value []byte) (storedLedger, error) {
+	r := reader{src: value, flexible: true}
+	stored := storedLedger{topics: make(map[[16]byte]*ledgerTopic)}
+	stored.epoch.Term = uint64(r.int64())
+	stored.epoch.Counter = uint64(r.int64())
+	var ordered []*ledgerTopic
+	for range r.count(minTopicBytes) {
+		id := r.uuid()
+		t := &ledgerTopic{name: r.string()}
+		for _, packed := range r.bytes() {
+			t.slots = append(t.slots, slot{status: slotStatus(packed >> 1 & 3), fresh: packed&1 != 0})
+		}
+		stored.topics[id] = t
+		ordered = append(ordered, t)
+	}
+	if hasOrigins := len(r.src) > 0; hasOrigins {
+		for _, t := range ordered {
+			t.origin = origin(r.int16())
 		}
 	}
-	if targets.epoch == epoch.epoch && epoch.epoch > 0 { // the last assignment is complete
-		s.review = ifTargetsChange
+	return stored, r.err
+}
+
+// restoreShareGroup implements stagedType.restore. No request could name a share group without a name,
+// so its records count as unused.
+func restoreShareGroup(core *group, records staged) {
+	if core.name == "" {
+		return
 	}
-	s.count()
+	g := newShareGroup(core)
+	epoch := records.take[storedEpoch](keyShareEpoch, "")
+	targetEpoch := records.take[storedEpoch](keyShareTargetEpoch, "")
+	ledger := records.take[storedLedger](keyShareLedger, "")
+	g.generation = max(epoch.epoch, 0)
+	g.changed = max(targetEpoch.tagged, 0)
+	g.ledger.epoch = ledger.epoch
+	maps.Copy(g.ledger.topics, ledger.topics)
+
+	for _, id := range records.names(keyShareMember) {
+		x := records.take[*shareMember](keyShareMember, id)
+		current := records.take[storedCurrent](keyShareCurrent, id)
+		x.id = id
+		x.epoch = current.epoch
+		x.previous = current.previous
+		x.assigned = current.assigned
+		x.target = records.take[partitionSet](keyShareTarget, id)
+		g.add(x)
+		x.session.restored = true
+		g.enter(stable)
+	}
+	if targetEpoch.epoch == epoch.epoch && epoch.epoch > 0 { // the last assignment is complete
+		g.review = ifTargetsChange
+	}
+	g.memory.resize(&g.counted, g.size())
 }

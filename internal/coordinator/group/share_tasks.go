@@ -70,6 +70,9 @@ func (r ShareResult) Refused() bool {
 	return r.Code != 0 && !kerr.IsRetriable(kerr.ErrorForCode(r.Code))
 }
 
+// hasNoState reports whether a query has succeeded, and found that the partition has no state of the group.
+func (r ShareResult) hasNoState() bool { return r.Code == 0 && !r.Found }
+
 // failure returns nil after a success.
 func (p SharePartition) failure() *failure {
 	if p.Result.Code == 0 {
@@ -88,7 +91,8 @@ func (m *Machine) Finished(now time.Time, task *ShareTask) Effects {
 	return m.end()
 }
 
-func (l *ledger) task(partitions []SharePartition, awaited bool, done func()) *ShareTask {
+// newTask returns a task that, once it is finished, calls done and settles the group.
+func (l *ledger) newTask(partitions []SharePartition, awaited bool, done func()) *ShareTask {
 	return &ShareTask{Group: l.group, Partitions: partitions, Awaited: awaited, Creator: l.creator, done: func() {
 		done()
 		l.settle()
@@ -96,51 +100,80 @@ func (l *ledger) task(partitions []SharePartition, awaited bool, done func()) *S
 }
 
 // flushed notes that the outbox has the records that the planned commands depend on.
-func (l *ledger) flushed() { l.storing, l.planned = l.planned, nil }
+func (l *ledger) flushed() {
+	l.storing = l.planned
+	l.planned = nil
+}
 
-// release sends the commands of a flush that is stored.
-func (l *ledger) release() { l.m.fx.Tasks, l.storing = append(l.m.fx.Tasks, l.storing...), nil }
+// sendStored sends the commands of the last flush, which must be stored.
+func (l *ledger) sendStored() {
+	l.m.fx.Tasks = append(l.m.fx.Tasks, l.storing...)
+	l.storing = nil
+}
 
 // nextEpoch returns an epoch above all earlier ones. The machine's counter and the clock only keep a
 // group from repeating an epoch that its log no longer has, after a deletion or a recovery.
 func (l *ledger) nextEpoch() share.Epoch {
-	l.epoch = share.Epoch{Term: max(l.epoch.Term, l.m.cfg.Term), Counter: max(l.epoch.Counter, l.m.shareCounter, uint64(l.m.now.UnixMicro())) + 1}
-	l.m.shareCounter, l.unsaved = l.epoch.Counter, true
+	l.epoch.Term = max(l.epoch.Term, l.m.cfg.Term)
+	l.epoch.Counter = max(l.epoch.Counter, l.m.shareCounter, uint64(l.m.now.UnixMicro())) + 1
+	l.m.shareCounter = l.epoch.Counter
+	l.unsaved = true
 	return l.epoch
 }
 
 // plan initializes the partitions of the subscribed topics, and completes deletions. It also initializes
 // those that were added to the kept topics, so that lag, backups and mirrors include them.
 func (l *ledger) plan(subscribed, kept map[string]bool) {
-	l.due, l.pending, l.refused = false, map[string]bool{}, map[string]*failure{}
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(subscribed)), slices.Sorted(maps.Keys(kept))) {
+	l.due = false
+	l.pending = make(map[string]bool)
+	l.refused = make(map[string]*failure)
+	l.trackAll(subscribed)
+	l.trackAll(kept)
+	var commands []SharePartition
+	for _, p := range l.list(absent, initializing, deleting) {
+		s := l.slot(p)
+		addedToKept := kept[p.Topic] && !s.fresh && s.refused == nil
+		if s.status != deleting && !subscribed[p.Topic] && !addedToKept {
+			continue
+		}
+		if s.refused == nil {
+			l.pending[p.Topic] = true
+		}
+		l.refused[p.Topic] = cmp.Or(l.refused[p.Topic], s.refused)
+		awaitsRetry := s.epoch != (share.Epoch{}) && l.retry.isSet()
+		if !s.sent && !awaitsRetry {
+			commands = append(commands, s.nextCommand(p))
+		}
+	}
+	l.command(commands, false, func() {})
+}
+
+// trackAll gives slots to the new partitions of some topics. A topic that does not fit into the record is refused.
+func (l *ledger) trackAll(topics map[string]bool) {
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		switch t := l.m.topics.byName[name]; {
 		case l.growth(t) == 0:
 		case l.recordSize()+l.growth(t) > maxLedger:
-			l.refused[name] = l.admit(nil, l.group, []string{name}, 0)
+			l.refused[name] = errLedgerFull
 		default:
 			l.track(t)
 		}
 	}
-	var commands []SharePartition
-	for _, p := range l.list(absent, initializing, deleting) {
-		s := l.slot(p)
-		if s.status != deleting && !subscribed[p.Topic] && (!kept[p.Topic] || s.fresh || s.refused != nil) {
-			continue
-		}
-		l.pending[p.Topic], l.refused[p.Topic] = l.pending[p.Topic] || s.refused == nil, cmp.Or(l.refused[p.Topic], s.refused)
-		if s.sent || s.epoch != (share.Epoch{}) && l.retry.pos != 0 {
-			continue
-		}
-		if p.Op = share.Initialize; s.status == deleting {
-			p.Op = share.Delete
-		} else if s.fresh {
-			p.Start = share.Unset
-		}
-		p.Epoch = s.epoch
-		commands = append(commands, p)
+}
+
+// nextCommand returns the command that deletes or initializes the slot's partition, with the epoch of the last attempt.
+func (s *slot) nextCommand(p SharePartition) SharePartition {
+	p.Epoch = s.epoch
+	switch {
+	case s.status == deleting:
+		p.Op = share.Delete
+	case s.fresh:
+		p.Op = share.Initialize
+		p.Start = share.Unset // share.auto.offset.reset decides
+	default:
+		p.Op = share.Initialize
 	}
-	l.command(commands, false, func() {})
+	return p
 }
 
 // retryNow lets the next plan repeat all failed commands.
@@ -159,72 +192,89 @@ func (l *ledger) command(commands []SharePartition, awaited bool, done func()) {
 		done()
 		return
 	}
-	var epoch share.Epoch
+	var newEpoch share.Epoch // one for all commands that need it
 	for i := range commands {
-		p, s := &commands[i], l.slot(commands[i])
-		if cmp.Or(p.Epoch, epoch) == (share.Epoch{}) {
-			epoch = l.nextEpoch()
+		p := &commands[i]
+		if p.Epoch == (share.Epoch{}) && newEpoch == (share.Epoch{}) {
+			newEpoch = l.nextEpoch()
 		}
-		p.Epoch, p.Result = cmp.Or(p.Epoch, epoch), ShareResult{}
-		if s.status, s.epoch, s.sent = initializing, p.Epoch, true; p.Op == share.Delete {
+		p.Epoch = cmp.Or(p.Epoch, newEpoch)
+		p.Result = ShareResult{}
+		s := l.slot(*p)
+		s.epoch = p.Epoch
+		s.sent = true
+		s.status = initializing
+		if p.Op == share.Delete {
 			s.status = deleting
 		}
 	}
-	l.planned = append(l.planned, l.task(commands, awaited, func() { l.conclude(commands, awaited, done) }))
+	l.planned = append(l.planned, l.newTask(commands, awaited, func() { l.conclude(commands, awaited, done) }))
 }
 
-// conclude applies the results of commands, and repeats the fenced ones with a higher epoch. A deposed
-// coordinator cannot store that epoch, so it never sends them.
+// conclude applies the results of commands, and repeats the fenced ones with a higher epoch before it calls
+// done. A deposed coordinator cannot store that epoch, so it never sends them.
 func (l *ledger) conclude(commands []SharePartition, awaited bool, done func()) {
-	var again []SharePartition
-	var from []int
+	var repeated []SharePartition
+	var indexes []int // of the repeated ones in commands
 	for i, p := range commands {
 		switch s := l.slot(p); {
 		case s.epoch != p.Epoch: // superseded
 		case p.Result.Fenced != share.Epoch{}:
-			if p.Epoch = (share.Epoch{}); p.Result.Fenced.Compare(l.epoch) > 0 {
+			if p.Result.Fenced.Compare(l.epoch) > 0 {
 				l.epoch = p.Result.Fenced
 			}
-			again, from = append(again, p), append(from, i)
+			p.Epoch = share.Epoch{}
+			repeated = append(repeated, p)
+			indexes = append(indexes, i)
 		default:
-			l.apply(s, p)
+			l.applyResult(s, p)
 		}
 	}
 	for id, t := range l.topics {
-		if !slices.ContainsFunc(t.slots, func(s slot) bool { return s.status != absent }) {
+		hasState := slices.ContainsFunc(t.slots, func(s slot) bool { return s.status != absent })
+		if !hasState {
 			l.forget(id)
 		}
 	}
-	l.command(again, awaited, func() {
-		for i, p := range again {
-			commands[from[i]] = p
+	l.command(repeated, awaited, func() {
+		for i, p := range repeated {
+			commands[indexes[i]] = p
 		}
 		done()
 	})
 }
 
-func (l *ledger) apply(s *slot, p SharePartition) {
-	s.sent, l.due = false, true
-	switch r := p.Result; {
-	case r.Code == 0 && p.Op == share.Delete:
-		*s, l.unsaved = slot{}, true
-	case r.Code == 0:
-		*s, l.unsaved, l.pause = slot{status: initialized, epoch: p.Epoch}, true, 0
-	case p.Op == share.Reset || p.Op == share.Advance || p.Op == share.Delete && r.Refused():
+// applyResult updates a slot with the result of its command. Most failed commands are repeated after a pause.
+func (l *ledger) applyResult(s *slot, p SharePartition) {
+	s.sent = false
+	l.due = true
+	succeeded := p.Result.Code == 0
+	switch {
+	case succeeded && p.Op == share.Delete:
+		*s = slot{}
+		l.unsaved = true
+	case succeeded:
+		*s = slot{status: initialized, epoch: p.Epoch}
+		l.unsaved = true
+		l.pause = 0
+	case p.Op == share.Reset, p.Op == share.Advance, p.Op == share.Delete && p.Result.Refused():
 		// It is never repeated. An Initialize fences it before the partition is assigned.
-		s.status, s.epoch, l.unsaved = initializing, share.Epoch{}, true
+		s.status = initializing
+		s.epoch = share.Epoch{}
+		l.unsaved = true
 	default:
-		if r.Refused() {
+		if p.Result.Refused() {
 			s.refused = p.failure()
 		}
-		if l.retry.pos == 0 {
+		if !l.retry.isSet() {
 			l.pause = min(max(2*l.pause, minCommandPause), maxCommandPause)
 			l.m.timers.set(&l.retry, l.m.now.Add(l.pause))
 		}
 	}
 }
 
-// query reads the state of partitions. Those that have lost it are initialized again, at their log start.
+// query reads the state of partitions at once, and then calls done. Those that have lost their state are
+// initialized again, at their log start.
 func (l *ledger) query(partitions []SharePartition, awaited bool, done func()) {
 	if len(partitions) == 0 {
 		done()
@@ -234,17 +284,21 @@ func (l *ledger) query(partitions []SharePartition, awaited bool, done func()) {
 	for i, p := range partitions {
 		before[i] = *l.slot(p)
 	}
-	l.m.fx.Tasks = append(l.m.fx.Tasks, l.task(partitions, awaited, func() {
+	task := l.newTask(partitions, awaited, func() {
 		var lost []SharePartition
 		for i, p := range partitions {
-			if s := l.slot(p); p.Result.Code == 0 && !p.Result.Found && s.status == initialized && *s == before[i] {
-				p.Op, p.Start, l.due = share.Initialize, 0, true
+			stayedInitialized := before[i].status == initialized && *l.slot(p) == before[i]
+			if stayedInitialized && p.Result.hasNoState() {
+				p.Op = share.Initialize
+				p.Start = 0
 				lost = append(lost, p)
+				l.due = true
 			}
 		}
 		l.command(lost, false, func() {})
 		done()
-	}))
+	})
+	l.m.fx.Tasks = append(l.m.fx.Tasks, task)
 }
 
 // check looks for lost state, unless it has done so within the interval.

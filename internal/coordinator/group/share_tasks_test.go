@@ -56,7 +56,7 @@ func TestShareDelayedCommands(t *testing.T) {
 		"recreated topic": {func(r *shareRig) {
 			r.take(r.m.SetTopics(r.now, NewTopics([]Topic{{"b", [16]byte{'B'}, 1}})))
 			r.take(r.m.RemoveTopics(r.now, DeletedTopic{Name: "b", ID: [16]byte{'b'}}))
-			if r.joins("x", "[B0]"); len(r.m.groups["g"].share.ledger.topics) != 1 {
+			if r.joins("x", "[B0]"); len(r.m.groups["g"].membership.(*shareGroup).ledger.topics) != 1 {
 				r.Error("the deleted topic is kept")
 			}
 		}, "B0=-1 b0=5"},

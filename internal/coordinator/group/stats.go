@@ -24,25 +24,9 @@ func (s *Stats) EachState(tell func(state string, groups int)) {
 }
 
 // Stats are the machine's counts; of one that has resigned they are zero.
-func (m *Machine) Stats() Stats { return m.stats }
-
-// enter changes the group's state, and nothing else.
-func (g *group) enter(s state) {
-	g.stats.Groups[g.state]--
-	g.state = s
-	g.stats.Groups[s]++
-}
-
-// close forgets a group.
-func (m *Machine) close(g *group) {
-	m.stats.Groups[g.state]--
-	if g.consumers != nil {
-		m.stats.ConsumerGroups--
-	}
-	if g.share != nil {
-		m.stats.ShareGroups--
-	}
-	delete(m.groups, g.name)
-	g.memory.add(-g.memory.total)
-	g.memory.account = nil
+func (m *Machine) Stats() Stats {
+	stats := m.stats
+	stats.ConsumerGroups = m.groupsByType[consumerType]
+	stats.ShareGroups = m.groupsByType[shareType]
+	return stats
 }

@@ -14,6 +14,9 @@ type timer struct {
 	fire func()
 }
 
+// isSet reports whether the timer is running.
+func (t *timer) isSet() bool { return t.pos != 0 }
+
 // timers is a heap of timers. To put a timer off, as each heartbeat does, costs
 // nothing: it stays where it is, and is sorted again when its old time has come.
 type timers struct {

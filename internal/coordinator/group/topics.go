@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Topic is what assignments depend on.
 type Topic struct {
@@ -8,6 +12,9 @@ type Topic struct {
 	ID         [16]byte
 	Partitions int32
 }
+
+// hasPartition reports whether the topic, which may be nil, has a partition with that index.
+func (t *Topic) hasPartition(index int32) bool { return t != nil && index >= 0 && index < t.Partitions }
 
 // Topics are the topics of the cluster at one time. They never change, so machines can share them.
 type Topics struct {
@@ -33,22 +40,34 @@ func (m *Machine) SetTopics(now time.Time, topics *Topics) Effects {
 	}
 	m.begin(now)
 	m.topics = topics
-	m.reviewConsumerGroups()
+	m.reviewAssignments()
 	return m.end()
 }
 
-// reviewConsumerGroups rebalances the groups whose topics or assignor have changed.
-func (m *Machine) reviewConsumerGroups() {
-	if m.stats.ConsumerGroups+m.stats.ShareGroups == 0 {
-		return
+// reviewAssignments lets the groups react to new topics or settings.
+func (m *Machine) reviewAssignments() {
+	if m.groupsByType[classicType] < len(m.groups) { // classic groups ignore it, so they need not be sorted
+		m.adaptAll(change{assignmentInputs: true})
 	}
-	for _, g := range m.sorted() {
-		if c := g.consumers; c != nil && len(c.members) > 0 {
-			c.review = max(c.review, ifInputsChanged)
-			m.settle(g)
-		} else if s := g.share; s != nil {
-			s.review = max(s.review, ifTargetsChange)
-			s.settle()
+}
+
+// identify returns the ids of partitions that are given by name. It leaves out topics that do not exist.
+func (t *Topics) identify(partitions []topicPartition) partitionSet {
+	var list []partitionID
+	for _, p := range partitions {
+		if topic := t.byName[p.topic]; topic != nil {
+			list = append(list, partitionID{topic: topic.ID, index: p.partition})
 		}
 	}
+	return setOf(list)
+}
+
+// describe returns partitions with their topics' names. It leaves out topics that were deleted.
+func (t *Topics) describe(s partitionSet) (a kmsg.Assignment) {
+	for id, indexes := range s.byTopic() {
+		if topic := t.byID[id]; topic != nil {
+			a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: topic.Name, Partitions: indexes})
+		}
+	}
+	return a
 }

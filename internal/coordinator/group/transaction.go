@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -36,16 +35,6 @@ type heldOffset struct {
 	group *group
 	topicPartition
 	slot *offset
-}
-
-// checkTxnCommit is checkCommit for a producer, which names a member only since KIP-447.
-func checkTxnCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
-	err := checkCommit(g, req)
-	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
-	if err == kerr.RebalanceInProgress || err == kerr.UnknownMemberID && anonymous {
-		return nil
-	}
-	return err
 }
 
 // count makes an offset the one that is fetched, in the place of all before it in the log.
@@ -94,7 +83,8 @@ func (m *Machine) EndTransaction(producer int64, commit bool) {
 			m.stats.Commits++
 			o.count(u.committed, o.undecided[:i])
 		}
-		if o.undecided = slices.Delete(o.undecided, i, i+1); o.unused() {
+		o.undecided = slices.Delete(o.undecided, i, i+1)
+		if o.unused() {
 			at.group.drop(at.topic, at.partition)
 		} else {
 			at.group.countOffset(o)
