@@ -13,11 +13,12 @@ import (
 	"github.com/raftsman/raftsman/internal/base/jobs"
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 )
 
 // Options of a coordinator. All but Topics, Metrics and MaxWaiting are needed.
 type Options struct {
-	Log    Log
+	Log    statelog.Log
 	Term   uint64 // of the replica's leadership
 	Groups group.Config
 	Now    func() time.Time
@@ -25,8 +26,8 @@ type Options struct {
 	Board  *jobs.Board
 	// Topics returns the present topics without blocking. Default: there are none.
 	Topics func() *group.Topics
-	// RunJob sets the results of a share group's job. It returns within seconds, or when ctx ends.
-	RunJob func(ctx context.Context, job *group.ShareJob)
+	// RunTask sets the results of a share group's task. It returns within seconds, or when ctx ends.
+	RunTask func(ctx context.Context, task *group.ShareTask)
 	// Metrics count what coordinators do. Default: nobody sees them.
 	Metrics *Metrics
 	// MaxWaiting bounds the requests that are not answered; more are asked to come back. Those that wait
@@ -57,7 +58,7 @@ type Coordinator struct {
 	left     []group.Sessions // of the last machine
 	leftAt   time.Time
 	verified []verdict
-	finished []*group.ShareJob
+	finished []*group.ShareTask
 	flights  []*flight // batches on their way, in order
 }
 
@@ -241,7 +242,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		m, err := c.load(ctx)
 		jobs.Coordinator.Note(c.opts.Board, c, err)
 		switch {
-		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
+		case errors.Is(err, statelog.ErrTermOver) || ctx.Err() != nil:
 			return
 		case err != nil:
 			c.log.Error("cannot load the groups of a partition, retrying", "err", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/coordinator/statelog"
 	"github.com/raftsman/raftsman/internal/limits/budget"
 	"github.com/raftsman/raftsman/internal/limits/fair"
 	"github.com/raftsman/raftsman/internal/model/share"
@@ -22,9 +23,9 @@ import (
 )
 
 const (
-	maxShareItems   = 500             // in one message
-	shareJobTimeout = 4 * time.Second // of a job that a client waits for
-	refusalInterval = time.Minute     // between two warnings
+	maxShareItems    = 500             // in one message
+	shareTaskTimeout = 4 * time.Second // of a task that a client waits for
+	refusalInterval  = time.Minute     // between two warnings
 )
 
 var (
@@ -34,7 +35,7 @@ var (
 
 // shareQuestion has a group's commands or queries for one node. It can be repeated.
 type shareQuestion struct {
-	Envelope
+	statelog.Envelope
 	Group   string        `json:"group"`
 	Confirm bool          `json:"confirm,omitempty"` // queries confirm the leadership first
 	Items   []shareItem   `json:"items"`
@@ -69,21 +70,21 @@ func (i shareItem) id() peers.PartitionID {
 }
 
 type shareAnswer struct {
-	Envelope
+	statelog.Envelope
 	Results []group.ShareResult `json:"results"` // for each item
 }
 
-// shareLeaders carries the jobs of share groups to the partitions' leaders, and executes them there.
+// shareLeaders carries the tasks of share groups to the partitions' leaders, and executes them there.
 type shareLeaders struct {
 	g       *Manager
-	relay   *Relay[shareQuestion, shareAnswer]
+	relay   *statelog.Relay[shareQuestion, shareAnswer]
 	queries sync.WaitGroup
 	warned  atomic.Int64 // Unix ms
 }
 
 func newShareLeaders(g *Manager) *shareLeaders {
 	s := &shareLeaders{g: g}
-	s.relay = NewRelay(g.Self, g.Host.Net(), shareRequestNotice, shareResponseNotice, g.Changes, s.serve)
+	s.relay = statelog.NewRelay(g.Self, g.Host.Net(), shareRequestNotice, shareResponseNotice, g.Changes, s.serve)
 	return s
 }
 
@@ -93,35 +94,35 @@ func (s *shareLeaders) close() {
 	s.queries.Wait()
 }
 
-// run implements Options.RunJob.
-func (s *shareLeaders) run(ctx context.Context, job *group.ShareJob) {
-	ctx, cancel := context.WithTimeout(ctx, shareJobTimeout)
+// run implements Options.RunTask.
+func (s *shareLeaders) run(ctx context.Context, task *group.ShareTask) {
+	ctx, cancel := context.WithTimeout(ctx, shareTaskTimeout)
 	defer cancel()
-	left := make([]shareItem, len(job.Partitions))
-	for i, p := range job.Partitions {
-		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &job.Partitions[i]}
-		left[i].of.Result = shareResult(ErrNoAnswer)
+	left := make([]shareItem, len(task.Partitions))
+	for i, p := range task.Partitions {
+		left[i] = shareItem{uuid.UUID(p.TopicID).String(), p.Index, p.Op, p.Epoch, p.Start, p.Report, p.Redrive, p.Finished, p.AsksFinished, &task.Partitions[i]}
+		left[i].of.Result = shareResult(statelog.ErrNoAnswer)
 	}
-	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
+	for pause := statelog.MinPause; ; pause = min(2*pause, statelog.MaxPause) {
 		changed := s.g.Changes.Wait()
-		s.askAll(ctx, job, left)
+		s.askAll(ctx, task, left)
 		left = slices.DeleteFunc(left, func(i shareItem) bool {
 			return i.of.Result.Code == 0 || i.of.Result.Refused() || i.of.Result.Fenced != share.Epoch{}
 		})
-		if len(left) == 0 || !job.Awaited || !s.relay.Pause(ctx, changed, pause) {
+		if len(left) == 0 || !task.Awaited || !s.relay.Pause(ctx, changed, pause) {
 			break
 		}
 	}
-	for _, p := range job.Partitions {
+	for _, p := range task.Partitions {
 		if p.Result.Refused() && p.Op != share.Redrive && time.Since(time.UnixMilli(s.warned.Load())) >= refusalInterval {
 			s.warned.Store(time.Now().UnixMilli())
-			s.g.Logger.Warn("a partition refuses a command of a share group", "group", job.Group, "topic", p.Topic, "partition", p.Index, "err", p.Result.Message)
+			s.g.Logger.Warn("a partition refuses a command of a share group", "group", task.Group, "topic", p.Topic, "partition", p.Index, "err", p.Result.Message)
 		}
 	}
 }
 
 // askAll asks all leaders at once, and stores the results that arrive.
-func (s *shareLeaders) askAll(ctx context.Context, job *group.ShareJob, items []shareItem) {
+func (s *shareLeaders) askAll(ctx context.Context, task *group.ShareTask, items []shareItem) {
 	byLeader := map[int32][]shareItem{}
 	for _, item := range items {
 		node := s.g.Leader(item.id())
@@ -131,7 +132,7 @@ func (s *shareLeaders) askAll(ctx context.Context, job *group.ShareJob, items []
 	for node, led := range byLeader {
 		for some := range slices.Chunk(led, maxShareItems) {
 			wg.Go(func() {
-				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: job.Group, Confirm: job.Awaited, Items: some, Creator: job.Creator}, func() bool {
+				a, _ := s.relay.Ask(ctx, node, shareQuestion{Group: task.Group, Confirm: task.Awaited, Items: some, Creator: task.Creator}, func() bool {
 					return slices.ContainsFunc(some, func(i shareItem) bool { return s.g.Leader(i.id()) == node })
 				})
 				for i := range min(len(some), len(a.Results)) {
@@ -176,7 +177,7 @@ func (s *shareLeaders) serve(ctx context.Context, q shareQuestion) (a shareAnswe
 			}
 		})
 	}
-	a.Results = slices.Repeat([]group.ShareResult{shareResult(ErrNoAnswer)}, len(q.Items))
+	a.Results = slices.Repeat([]group.ShareResult{shareResult(statelog.ErrNoAnswer)}, len(q.Items))
 	room := share.MaxFinished
 	for range q.Items {
 		select {
@@ -232,7 +233,7 @@ func shareResult(err error) group.ShareResult {
 	case errors.Is(err, partition.ErrInvalidRecord):
 		code = kerr.InvalidRequest
 	case errors.Is(err, partition.ErrNotLeader):
-		err = ErrNoAnswer
+		err = statelog.ErrNoAnswer
 	}
 	fenced, _ := errors.AsType[share.FencedError](err)
 	return group.ShareResult{Code: code.Code, Message: err.Error(), Fenced: fenced.Current}

@@ -21,8 +21,9 @@ import (
 // the client asks for stable offsets: who takes a partition over must not miss
 // the last commit of who had it, or it would put the offset back.
 
+// fetchOffsets responds at once, or after all writes so far if one of them concerns a requested offset.
 func (m *Machine) fetchOffsets(w waiter, req *kmsg.OffsetFetchRequest) {
-	if err := m.checkFetch(req); err != nil {
+	if err := (consumerRequests{m}).checkFetch(req); err != nil {
 		m.reply(w, Refuse(req, err))
 		return
 	}
@@ -115,12 +116,12 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic, stable bool) []
 	if asked == nil {
 		asked = g.listed(false)
 	}
-	type topicPartition struct {
+	type requested struct {
 		topic     string
 		id        [16]byte
 		partition int32
 	}
-	seen := make(map[topicPartition]struct{})
+	seen := make(map[requested]struct{})
 	out := make([]kmsg.OffsetFetchResponseGroupTopic, len(asked))
 	for i := range asked {
 		a, t := &asked[i], &out[i]
@@ -131,7 +132,7 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic, stable bool) []
 		t.Topic, t.TopicID = a.Topic, a.TopicID
 		t.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, len(a.Partitions))
 		for _, partition := range a.Partitions {
-			tp := topicPartition{a.Topic, a.TopicID, partition}
+			tp := requested{a.Topic, a.TopicID, partition}
 			if _, again := seen[tp]; !again {
 				seen[tp] = struct{}{}
 				t.Partitions = append(t.Partitions, have[partition].fetch(partition, a.TopicID, stable))
@@ -169,7 +170,8 @@ func (g *group) listed(pending bool) []kmsg.OffsetFetchRequestGroupTopic {
 				t.Partitions = append(t.Partitions, partition)
 			}
 		}
-		if slices.Sort(t.Partitions); len(t.Partitions) > 0 {
+		slices.Sort(t.Partitions)
+		if len(t.Partitions) > 0 {
 			all = append(all, t)
 		}
 	}
