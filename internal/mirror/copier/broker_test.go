@@ -122,6 +122,7 @@ func (b *broker) respond(request kmsg.Request, response kmsg.Response) {
 			}
 		}
 	case *kmsg.ListGroupsResponse, *kmsg.DescribeLogDirsResponse:
+	case *kmsg.DescribeACLsResponse, *kmsg.DescribeUserSCRAMCredentialsResponse, *kmsg.DescribeClientQuotasResponse: // for the census
 	default:
 		b.t.Errorf("the mirror sent %s to its source", kmsg.NameForKey(request.Key()))
 	}

@@ -113,7 +113,7 @@ func TestCheck(t *testing.T) {
 	for key, want := range map[kmsg.Key]string{
 		kmsg.DescribeLogDirs: "unchecked sizes", kmsg.ListOffsets: "unchecked first batches", kmsg.Fetch: "unchecked first batches",
 		kmsg.ListTransactions: "unchecked transactional ids", kmsg.DescribeDelegationToken: "unchecked delegation tokens",
-		kmsg.ListGroups: "unread_part groups", kmsg.DescribeACLs: "unchecked ACLs, unread_part ACLs",
+		kmsg.ListGroups: "unread_part groups", kmsg.DescribeACLs: "unchecked ACLs, access_rule rights without an ACL, unread_part ACLs",
 		kmsg.DescribeUserSCRAMCredentials: "unread_part users", kmsg.DescribeClientQuotas: "unread_part quotas",
 		kmsg.ListConfigResources: "unread_part further settings, unread_part topics",
 	} {
@@ -121,7 +121,7 @@ func TestCheck(t *testing.T) {
 	}
 	f(scriptedSource{fails: kmsg.Fetch}, always+", unchecked first batches")
 	f(scriptedSource{fails: kmsg.Fetch, code: kerr.TopicAuthorizationFailed.Code}, always+", read-denied a, read-denied b")
-	f(scriptedSource{fails: kmsg.DescribeConfigs, code: kerr.UnknownTopicOrPartition.Code}, always+", unchecked a, unread_part broker settings")
+	f(scriptedSource{fails: kmsg.DescribeConfigs, code: kerr.UnknownTopicOrPartition.Code}, always+", unchecked a, access_rule rights without an ACL, unread_part broker settings")
 	f(scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenAuthDisabled.Code}, always)
 	anonymous := scriptedSource{fails: kmsg.DescribeDelegationToken, code: kerr.DelegationTokenRequestNotAllowed.Code}
 	f(anonymous, always+", unchecked delegation tokens")

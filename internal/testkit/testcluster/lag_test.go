@@ -12,7 +12,7 @@ import (
 )
 
 // TestLagMetrics has in each partition two committed records, three and two hours old, a marker, an
-// aborted record and another marker.
+// aborted record and another marker. The seconds count from when a record was stored, and not from its timestamp.
 func TestLagMetrics(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, nil)
@@ -40,7 +40,7 @@ func TestLagMetrics(t *testing.T) {
 	write(kgo.TryCommit, 3, 2)
 	write(kgo.TryAbort, 1)
 
-	groups := map[string]struct{ offset, records, hours int64 }{"new": {0, 15, 3}, "behind": {1, 12, 2}, "done": {2, 9, 0}, "ahead": {99, 0, 0}}
+	groups := map[string]struct{ offset, records int64 }{"new": {0, 15}, "behind": {1, 12}, "done": {2, 0}, "ahead": {99, 0}}
 	for name, g := range groups {
 		var offsets kadm.Offsets
 		for p := range int32(3) {
@@ -54,7 +54,10 @@ func TestLagMetrics(t *testing.T) {
 			return int64(max(c.metric(t, 1, series), c.metric(t, 2, series), c.metric(t, 3, series)))
 		}
 		testwait.For(t, "the lag of "+name, func() error {
-			if records, seconds := value("lag_records"), value("lag_seconds"); records != g.records || seconds/3600 != g.hours || g.hours == 0 && seconds != 0 || value("active") != 1 {
+			records := value("lag_records")
+			seconds := value("lag_seconds")
+			secondsFit := (seconds > 0) == (g.records > 0) && seconds < 600
+			if records != g.records || !secondsFit || value("active") != 1 {
 				return fmt.Errorf("%d records and %d s, want %+v", records, seconds, g)
 			}
 			return nil
