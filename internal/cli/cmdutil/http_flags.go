@@ -55,14 +55,18 @@ func (e UnreachableError) Unwrap() error { return e.error }
 
 // responseError is an answer that is none.
 type responseError struct {
-	status  int
-	request string // "GET /ops"
-	said    httpapi.Error
+	status       int
+	request      string // "GET /ops"
+	said         httpapi.Error
+	unknownRoute bool // a 404 without a reason
 }
 
 func (e *responseError) Error() string {
 	if e.said.Remedy != "" {
 		return e.said.Error()
+	}
+	if e.unknownRoute {
+		return e.request + ": the server has no such route; give --http the address of a node of this version, and not of a gateway"
 	}
 	return fmt.Sprintf("%s: %d %s", e.request, e.status, e.said.Text)
 }
@@ -230,6 +234,7 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 		e := &responseError{status: status, request: method + " " + path}
 		if json.Unmarshal(body, &e.said) != nil || e.said.Text == "" {
 			e.said = httpapi.Error{Text: output.FirstLine(body)}
+			e.unknownRoute = status == http.StatusNotFound
 		}
 		if missing := missingInProfile(cmd.Context()); missing != "" && (status == http.StatusUnauthorized || strings.Contains(e.said.Text, "requires TLS")) {
 			return fmt.Errorf("%s (%w)", missing, e)

@@ -38,3 +38,19 @@ func TestRefusalOfARepeatedChangeSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownRouteNamesItsRemedy(t *testing.T) {
+	gateway := httptest.NewServer(http.NotFoundHandler())
+	defer gateway.Close()
+	cmd := new(cobra.Command)
+	cmd.SetContext(t.Context())
+	var flags HTTPFlags
+	flags.Bind(cmd)
+	if err := cmd.ParseFlags([]string{"--http", gateway.Listener.Addr().String()}); err != nil {
+		t.Fatal(err)
+	}
+	err := flags.Call(cmd, http.MethodPost, "/cluster/verify", nil, new(any))
+	if !HasStatus(err, http.StatusNotFound) || !strings.Contains(err.Error(), "give --http the address of a node") {
+		t.Errorf("got %v", err)
+	}
+}
