@@ -17,7 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
-var updateManual = flag.Bool("update-manual", false, "write the manual's table of APIs")
+var update = flag.Bool("update", false, "write the manual's table of APIs, and testdata/decisions.txt")
 
 // problemsOf returns what a declaration leaves undecided, and the decisions that contradict each other.
 func problemsOf(d *declaration) (problems []string) {
@@ -41,6 +41,7 @@ func problemsOf(d *declaration) (problems []string) {
 	require(d.versions.max <= kmsg.RequestForKey(d.handler.key).MaxVersion(), "versions exceed those of kmsg")
 	require(d.route.to != 0, "route has no destination")
 	require(!d.rule.beforeLogin || d.route.to == toGateway, "a gateway must handle logins itself")
+	require(d.audit == notAudited || !d.route.repeatable, "a gateway must not repeat a change")
 	showsGroup := d.rule.group == auth.Describe || d.rule.group == auth.Delete
 	require(!showsGroup || d.confirm != trustLeader, "a response that shows a group's state must confirm the leader")
 	if d.route.to == ToCoordinator {
@@ -54,7 +55,11 @@ func problemsOf(d *declaration) (problems []string) {
 
 func TestDeclarationsAreComplete(t *testing.T) {
 	previous := int16(-1)
-	for _, d := range declarations {
+	for i, d := range declarations {
+		if d.handler.start == nil {
+			t.Errorf("declaration %d of the list: handler is undecided", i+1)
+			continue
+		}
 		name := kmsg.NameForKey(d.handler.key)
 		for _, problem := range problemsOf(d) {
 			t.Errorf("%s: %s", name, problem)
@@ -109,7 +114,71 @@ func TestRoutesFindTheCodeOfARefusal(t *testing.T) {
 	}
 }
 
-func TestManualListsTheAPIs(t *testing.T) {
+// Few decisions show in a response. In one table a reviewer sees them side by side, and none changes unnoticed.
+func TestDeclaredDecisions(t *testing.T) {
+	const file = "testdata/decisions.txt"
+	var table strings.Builder
+	for _, d := range declarations {
+		fmt.Fprintf(&table, "%-38s%s\n", kmsg.NameForKey(d.handler.key), strings.Join(decisionsOf(d), ", "))
+	}
+	if *update {
+		expect.NoError(t, os.WriteFile(file, []byte(table.String()), 0o644))
+	}
+	recorded, err := os.ReadFile(file)
+	expect.NoError(t, err)
+	if string(recorded) != table.String() {
+		t.Errorf("%s is outdated: run go test ./internal/kafka -run TestDeclared -update, and review the difference", file)
+	}
+}
+
+func decisionsOf(d *declaration) (words []string) {
+	note := func(holds bool, word string) {
+		if holds {
+			words = append(words, word)
+		}
+	}
+	note(d.rule.beforeLogin, "before login")
+	note(d.rule.anyCaller, "any caller")
+	for _, resource := range []auth.ResourceType{auth.TopicType, auth.GroupType, auth.TransactionalIDType, auth.ClusterType} {
+		operation := d.rule.operation(resource)
+		note(operation != 0, fmt.Sprint(operation, " ", resource))
+	}
+	note(d.audit != notAudited, "audited")
+
+	req := kmsg.RequestForKey(d.handler.key)
+	fill(reflect.ValueOf(req).Elem())
+	route := RouteOf(req)
+	destinations := map[Destination]string{toGateway: "at gateway", ToAnyNode: "to any node", ToCoordinator: "to coordinator", ToCustomRoute: "custom route"}
+	note(true, destinations[route.To])
+	note(d.route.otherwise != 0, "else "+destinations[d.route.otherwise])
+	note(route.Key.Type == TransactionKey, "by transactional id")
+	note(route.Transactional, "on the producer's link")
+	note(route.Timeout > 0, "waits for members")
+	note(route.Repeatable, "repeatable")
+
+	note(d.confirm == confirmLeader, "confirms leader")
+	note(d.confirm == trustLeader, "trusts leader")
+	note(d.minority.showsSettings, "shows settings")
+	note(d.minority.unserved != nil, "may be unserved")
+	note(d.minority.redirect != nil, "redirects")
+	note(d.minority.misleads != nil, "may mislead")
+	note(d.frame == largeFrame, "large frame")
+	note(d.frame == pooledFrame, "pooled frame")
+	note(d.byteQuota != "", d.byteQuota)
+	note(d.listsAll, "lists all")
+	return words
+}
+
+func TestCoordinatorsLearnWhetherToConfirm(t *testing.T) {
+	r := newRig(t, nil)
+	for key, want := range map[kmsg.Key]bool{kmsg.OffsetFetch: true, kmsg.Heartbeat: false} {
+		x := r.unserved().newExchange(&requestHead{api: r.srv.apis.find(key.Int16())})
+		x.caller = new(auth.Caller)
+		expect.That(key, x.groupClient().Confirm).Is(t, key, want)
+	}
+}
+
+func TestDeclaredAPIsAreInTheManual(t *testing.T) {
 	const manual = "../../docs/reference/kafka.md"
 	asInKafka := strings.NewReplacer("InitProducerID", "InitProducerId", "AlterPartitionAssignments", "AlterPartitionReassignments")
 	byArea := make(map[area][]string)
@@ -134,11 +203,11 @@ func TestManualListsTheAPIs(t *testing.T) {
 	page, err := os.ReadFile(manual)
 	expect.NoError(t, err)
 	table := regexp.MustCompile(`(?m)^\| Area \|.*\n(\|.*\n)*`)
-	if *updateManual {
+	if *update {
 		page = table.ReplaceAllLiteral(page, []byte(want))
 		expect.NoError(t, os.WriteFile(manual, page, 0o644))
 	}
 	if string(table.Find(page)) != want {
-		t.Errorf("%s is outdated: run go test ./internal/kafka -run TestManual -update-manual", manual)
+		t.Errorf("%s is outdated: run go test ./internal/kafka -run TestDeclared -update", manual)
 	}
 }
