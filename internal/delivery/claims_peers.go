@@ -49,7 +49,8 @@ func (s *Service) peers() []int32 {
 // Listen handles the peers' claims. It is called before the network starts.
 func (s *Service) Listen(net peercall.Receiver) { claimsCall.Handle(net, s.handleClaims) }
 
-// handleClaims replaces a peer's claims, and wakes the groups of the members that it no longer claims.
+// handleClaims replaces a peer's claims, and wakes the groups of the members that it no longer claims. The
+// response has a busy flag for each notice, followed by an overdue flag for each.
 func (s *Service) handleClaims(from int32, notices []notice) ([]bool, error) {
 	current := peerClaims{members: map[member]notice{}, heard: time.Now()}
 	for _, n := range notices {

@@ -79,16 +79,16 @@ type fetchOp struct {
 	election <-chan time.Time // the end of the wait for elections; nil until there is one
 	backoff  <-chan time.Time // the end of the wait after a storage error or empty batches; nil until there is one
 
-	session *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
-	makes   bool          // a session is to be made of the partitions
-	quota   fetchQuota
-	racks   map[int32]string
-	missed  map[topicPartition]bool // the partitions that wait for a download in this pass
+	session      *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
+	opensSession bool          // a session is to be made of the partitions
+	quota        fetchQuota
+	racks        map[int32]string
+	missed       map[topicPartition]bool // the partitions that wait for a download in this pass
 
-	// Room for the usual request, so that it is allocated once.
-	only     fetchPart
-	oneTopic [1]fetchTopic
-	room     [1]*fetchPart
+	// The usual request has one partition. It uses these, and so needs no further allocations.
+	singlePart  fetchPart
+	singleTopic [1]fetchTopic
+	singleList  [1]*fetchPart
 }
 
 func (s *Server) fetch(ctx context.Context, x *exchange, req *kmsg.FetchRequest) {
@@ -102,7 +102,7 @@ func (s *Server) fetch(ctx context.Context, x *exchange, req *kmsg.FetchRequest)
 		switch req.SessionEpoch {
 		case sessionInitial, sessionFinal:
 			s.sessions.removeOwn(req.SessionID, ownerOf(x.caller)) // a full fetch ends the session that it names
-			op.makes = req.SessionEpoch == sessionInitial && op.refusal() == nil
+			op.opensSession = req.SessionEpoch == sessionInitial && op.refusal() == nil
 		default:
 			op.resume(ctx)
 			return
@@ -143,9 +143,9 @@ func (op *fetchOp) refusal() error {
 	return nil
 }
 
-// lookup finds the partitions of a request without a session.
+// lookup fills op.parts with the partitions of a request that continues no session.
 func (op *fetchOp) lookup() {
-	if op.makes {
+	if op.opensSession {
 		op.parts = op.distinct()
 		return
 	}
@@ -155,7 +155,7 @@ func (op *fetchOp) lookup() {
 	}
 	refused := op.refusal()
 	var all []fetchPart
-	op.parts = op.room[:0]
+	op.parts = op.singleList[:0]
 	if n > 1 {
 		all = make([]fetchPart, n)
 		op.parts = make([]*fetchPart, 0, n)
@@ -164,7 +164,7 @@ func (op *fetchOp) lookup() {
 	for ti := range op.req.Topics {
 		t := &op.req.Topics[ti]
 		for pi := range t.Partitions {
-			p := &op.only
+			p := &op.singlePart
 			if n > 1 {
 				p = &all[len(op.parts)]
 			}
@@ -207,8 +207,8 @@ const firstRound = 1
 
 // topics are those of the request, not looked for yet.
 func (op *fetchOp) topics() []fetchTopic {
-	topics := op.oneTopic[:]
-	if n := len(op.req.Topics); n != 1 || op.makes { // a session outlives the request
+	topics := op.singleTopic[:]
+	if n := len(op.req.Topics); n != 1 || op.opensSession { // a session outlives the request
 		topics = make([]fetchTopic, n)
 	}
 	for i := range topics {
@@ -329,7 +329,7 @@ func (op *fetchOp) answer() {
 	case op.session != nil:
 		id = op.session.id
 		parts = op.session.changed()
-	case op.makes:
+	case op.opensSession:
 		op.session = op.s.sessions.add(op)
 		if op.session != nil {
 			id = op.session.id

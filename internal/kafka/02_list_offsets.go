@@ -99,11 +99,14 @@ func (s *controlServer) offsetsAsked(ctx context.Context, x *exchange, req *kmsg
 			named[tp] = 0
 			at := len(rt.Partitions)
 			rt.Partitions = append(rt.Partitions, rp)
-			if err == nil && s.mayWaitForStore(t.Topic, p) {
+			switch {
+			case err != nil:
+				rt.Partitions[at].ErrorCode = codeOf(err)
+			case s.mayWaitForStore(t.Topic, p):
 				remote = append(remote, func(ctx context.Context) {
 					s.answerOffset(ctx, x, req.IsolationLevel, t.Topic, p, &resp.Topics[i].Partitions[at])
 				})
-			} else if rt.Partitions[at].ErrorCode = codeOf(err); err == nil {
+			default:
 				s.answerOffset(ctx, x, req.IsolationLevel, t.Topic, p, &rt.Partitions[at])
 			}
 		}

@@ -40,7 +40,9 @@ func (s *controlServer) redrive(x *exchange, req *kmsg.AlterShareGroupOffsetsReq
 			x.reply(resp)
 		}
 	}
-	if c.topic(r.Topic)(r.Partition, 0, ""); len(c.req.Partitions) > 0 {
+	addPartition := c.topic(r.Topic)
+	addPartition(r.Partition, 0, "")
+	if len(c.req.Partitions) > 0 {
 		c.req.Partitions[0].Op = share.Redrive
 		c.req.Partitions[0].Redrive = r.Change
 	} else if c.refused == nil { // the partition is unknown or denied

@@ -34,7 +34,8 @@ var deleteShareGroupOffsetsAPI = declaration{
 func (s *controlServer) deleteShareGroupOffsets(_ context.Context, x *exchange, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	c := s.newShareOffsetsCall(x, req, req.GroupID)
 	for _, t := range req.Topics {
-		c.topic(t.Topic)(0, 0, "") // partition 0 stands for its topic
+		addPartition := c.topic(t.Topic)
+		addPartition(0, 0, "") // partition 0 stands for its topic
 	}
 	c.send(func(got *group.ShareOffsetsResponse) {
 		resp := &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: got.ErrorCode, ErrorMessage: got.ErrorMessage}

@@ -63,7 +63,7 @@ const (
 
 // A refusal builds the response to a request that fails as a whole.
 type refusal struct {
-	request kmsg.Request // a nil pointer of the type that build takes; nil if it takes several
+	request kmsg.Request // a nil pointer of the type that build takes, by which a test finds a wrong one
 	build   func(kmsg.Request, *kerr.Error) kmsg.Response
 }
 
@@ -74,6 +74,7 @@ var (
 	groupRefusal = &refusal{build: group.Refuse}
 )
 
+// refusedBy makes a refusal of a function that puts an error code into a response.
 func refusedBy[Q kmsg.Request, P kmsg.Response](build func(req Q, code int16) P) *refusal {
 	var request Q
 	return &refusal{

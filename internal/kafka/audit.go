@@ -12,7 +12,7 @@ import (
 
 // An auditor writes what a request has changed to the audit log, once its response is known.
 type auditor struct {
-	request kmsg.Request // a nil pointer of the type that the functions take
+	request kmsg.Request // a nil pointer of the type that the functions take, by which a test finds a wrong one
 	// isChange reports whether a request is an administrative change. Only those are recorded.
 	isChange func(kmsg.Request) bool
 	record   func(*exchange, kmsg.Request, kmsg.Response)

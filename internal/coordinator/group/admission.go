@@ -31,43 +31,57 @@ func (m *Machine) admitMembers(by budget.Creator, name string, n int64) error {
 }
 
 // admitOffers refuses all offsets of a commit if the budget has no room for them. Otherwise it
-// returns the bytes to count while their records, which repeat the group's name, are being written.
-func (m *Machine) admitOffers(by budget.Creator, g *group, offers []offer, transactional bool) (writing int64) {
-	n, priority := int64(0), budget.Routine
-	for i := range offers {
-		o := &offers[i]
-		if o.err != nil {
-			continue
-		}
-		writing += 2 * longName(g.name)
-		firstOfTopic := i == 0 || offers[i-1].topic != o.topic
-		if firstOfTopic && g.offsets[o.topic] == nil {
-			n += topicSize(o.topic)
-		}
-		more := metadataSize(o.metadata)
-		if slot := g.offsets[o.topic][o.partition]; slot == nil {
-			n += offsetBytes + longName(g.name)
-			priority = budget.Growth
-		} else if transactional {
-			n += offsetBytes
-		} else {
-			more -= metadataSize(slot.metadata)
-		}
-		n += max(more, 0)
-		if more > smallMetadata {
-			priority = budget.Growth
-		}
-	}
-	isNew := !g.everWritten && g.memory.members == 0
-	if isNew && n > 0 {
-		n += groupSize(g.name)
-		priority = budget.Creation
-	}
-	if m.memory.budget.AdmitFor(by, n+writing, priority) == nil {
-		return writing
+// returns the bytes to count while their records are being written.
+func (m *Machine) admitOffers(by budget.Creator, g *group, offers []offer, transactional bool) (whileWriting int64) {
+	cost := g.costOfOffers(offers, transactional)
+	if m.memory.budget.AdmitFor(by, cost.lasting+cost.whileWriting, cost.priority) == nil {
+		return cost.whileWriting
 	}
 	for i := range offers {
 		offers[i].err = cmp.Or(offers[i].err, kerr.InvalidCommitOffsetSize)
 	}
 	return 0
+}
+
+// A commitCost is the memory that a commit adds, in bytes.
+type commitCost struct {
+	lasting      int64
+	whileWriting int64 // a long group name in each offset's record, and in the batch that copies it
+	priority     budget.Priority
+}
+
+// costOfOffers adds up the offers that have no error. A commit that only replaces offsets is routine.
+func (g *group) costOfOffers(offers []offer, transactional bool) commitCost {
+	cost := commitCost{priority: budget.Routine}
+	for i := range offers {
+		o := &offers[i]
+		if o.err != nil {
+			continue
+		}
+		cost.whileWriting += 2 * longName(g.name)
+		firstOfTopic := i == 0 || offers[i-1].topic != o.topic
+		if firstOfTopic && g.offsets[o.topic] == nil {
+			cost.lasting += topicSize(o.topic)
+		}
+		addedMetadata := metadataSize(o.metadata)
+		switch previous := g.offsets[o.topic][o.partition]; {
+		case previous == nil:
+			cost.lasting += offsetBytes + longName(g.name)
+			cost.priority = budget.Growth
+		case transactional: // the previous offset stays until the transaction ends
+			cost.lasting += offsetBytes
+		default:
+			addedMetadata -= metadataSize(previous.metadata)
+		}
+		cost.lasting += max(addedMetadata, 0)
+		if addedMetadata > smallMetadata {
+			cost.priority = budget.Growth
+		}
+	}
+	isNew := !g.everWritten && g.memory.members == 0
+	if isNew && cost.lasting > 0 {
+		cost.lasting += groupSize(g.name)
+		cost.priority = budget.Creation
+	}
+	return cost
 }

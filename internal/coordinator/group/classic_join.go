@@ -143,7 +143,7 @@ func (g *classicGroup) hasRoomFor(id string) bool {
 	return true
 }
 
-// evict removes the member or pending id for which the group has no room, if it has either.
+// evict removes a member or a pending id because the group is full. It ignores an unknown id.
 func (g *classicGroup) evict(id string) {
 	if g.members[id] == nil && g.pendingIDs[id] == nil {
 		return

@@ -75,7 +75,7 @@ func loadClassicRecord(m *Machine, name string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	m.loaded(name).asClassic().restore(generation)
+	m.openForLoad(name).asClassic().restore(generation)
 	return nil
 }
 

@@ -58,7 +58,7 @@ func (g *group) erase(done func(err *kerr.Error)) {
 		done(nil)
 	}
 	// The group's own records go last, so that a crash before them leaves a group that can be deleted.
-	g.m.forget(g, g.offsetPartitions(), func(err error) {
+	g.eraseOffsets(g.offsetPartitions(), func(err error) {
 		if tombstones := g.membership.tombstones(); err == nil && len(tombstones) > 0 {
 			g.write(tombstones, finish)
 		} else {
@@ -96,7 +96,7 @@ func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
 		}
 		resp.Topics = append(resp.Topics, outcome)
 	}
-	m.forget(g, deleted, func(err error) {
+	g.eraseOffsets(deleted, func(err error) {
 		if err != nil {
 			resp.ErrorCode = commitRefusal(err).Code
 		}

@@ -27,7 +27,7 @@ func (m *Machine) expireOffsets() {
 	for _, g := range m.sorted() {
 		m.renewUnfollowed(g)
 		gone := m.expired(g, retention)
-		m.forget(g, gone, func(err error) {
+		g.eraseOffsets(gone, func(err error) {
 			if err == nil && !m.resigned {
 				m.stats.ExpiredOffsets += uint64(len(gone))
 			}
@@ -139,7 +139,7 @@ func (m *Machine) RemoveTopics(now time.Time, topics ...DeletedTopic) Effects {
 	}
 	for _, g := range m.sorted() {
 		g.membership.adapt(change{deletedTopics: topics})
-		m.forget(g, g.offsetsOfDeleted(byName), func(error) {})
+		g.eraseOffsets(g.offsetsOfDeleted(byName), func(error) {})
 	}
 	return m.end()
 }

@@ -40,13 +40,13 @@ func (m *Machine) load(rec Record, written int64) error {
 	return nil
 }
 
-// loaded returns the group that a record is about, which it opens if necessary.
-func (m *Machine) loaded(name string) *group {
+// openForLoad returns the group that a record of the log is about, and opens it at its first record.
+func (m *Machine) openForLoad(name string) *group {
 	g := m.groups[name]
 	if g == nil {
 		g = m.open(name)
 		g.everWritten = true
-		g.changed = 0
+		g.changed = 0 // open has set the present, but only a record can say when the group last changed
 	}
 	return g
 }
@@ -73,7 +73,7 @@ func (m *Machine) loadOffset(name, topic string, partition int32, value []byte, 
 		return err
 	}
 	c.postdated = c.at > written
-	g := m.loaded(name)
+	g := m.openForLoad(name)
 	o := g.slot(topic, partition)
 	o.count(c, o.undecided)
 	g.countOffset(o)

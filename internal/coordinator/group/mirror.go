@@ -92,7 +92,7 @@ func (m *Machine) commitMirrored(w waiter, req MirrorCommit) {
 	case plan.err != nil:
 		respond(plan.err)
 	case len(plan.removed) > 0:
-		m.forget(g, plan.removed, func(err error) {
+		g.eraseOffsets(plan.removed, func(err error) {
 			if err != nil {
 				respond(commitRefusal(err))
 			} else {

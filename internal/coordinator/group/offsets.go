@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -117,41 +118,45 @@ func (g *group) offsetPartitions() (all []topicPartition) {
 // request and may be about any number of offsets.
 const maxTombstones = 1000
 
-// forget writes tombstones for offsets that the group has or will have: those
-// on their way too, for they come before in the log. done is called once, when
-// the outcome of all is known, with the first error.
-func (m *Machine) forget(g *group, partitions []topicPartition, done func(err error)) {
+// eraseOffsets writes tombstones for a group's offsets in some partitions. They also delete offsets whose commits
+// are still being written, because they follow those in the log. done is called once, after all writes, with the
+// first error.
+func (g *group) eraseOffsets(partitions []topicPartition, done func(err error)) {
 	if len(partitions) == 0 {
 		done(nil)
 		return
 	}
-	most := min(maxTombstones, 1+maxWrite/(1+len(g.name))) // each repeats the name
-	chunks := (len(partitions) + most - 1) / most
-	var first error
-	for len(partitions) > 0 {
-		chunk := partitions[:min(len(partitions), most)]
-		partitions = partitions[len(chunk):]
-		var recs records
-		offsets := make([]*offset, len(chunk))
-		for i, p := range chunk {
-			recs.tombstone(g.name, p.topic, p.partition)
-			offsets[i] = g.slot(p.topic, p.partition)
-			offsets[i].pending++
-		}
-		g.write(recs.done(), func(err error) {
-			for i, p := range chunk {
-				if err == nil {
-					offsets[i].known, offsets[i].undecided = false, nil
-				}
-				g.endOffsetWrite(p.topic, p.partition, offsets[i])
-			}
-			if first == nil {
-				first = err
-			}
-			chunks--
-			if chunks == 0 {
-				done(first)
+	perWrite := min(maxTombstones, 1+maxWrite/(1+len(g.name))) // each tombstone repeats the group's name
+	unfinished := (len(partitions) + perWrite - 1) / perWrite
+	var firstErr error
+	for chunk := range slices.Chunk(partitions, perWrite) {
+		g.writeTombstones(chunk, func(err error) {
+			firstErr = cmp.Or(firstErr, err)
+			unfinished--
+			if unfinished == 0 {
+				done(firstErr)
 			}
 		})
 	}
+}
+
+// writeTombstones deletes offsets with one write, and calls done with its outcome.
+func (g *group) writeTombstones(partitions []topicPartition, done func(err error)) {
+	var recs records
+	offsets := make([]*offset, len(partitions))
+	for i, p := range partitions {
+		recs.tombstone(g.name, p.topic, p.partition)
+		offsets[i] = g.slot(p.topic, p.partition)
+		offsets[i].pending++
+	}
+	g.write(recs.done(), func(err error) {
+		for i, p := range partitions {
+			if err == nil {
+				offsets[i].known = false
+				offsets[i].undecided = nil
+			}
+			g.endOffsetWrite(p.topic, p.partition, offsets[i])
+		}
+		done(err)
+	})
 }

@@ -57,7 +57,7 @@ func (g *shareGroup) settle() {
 	}
 
 	g.out.records = g.takeUnsaved()
-	g.ledger.flushed()
+	g.ledger.holdUntilStored()
 	if g.out.busy() {
 		g.memory.resize(&g.counted, g.size())
 		g.send()
@@ -85,7 +85,8 @@ func (g *shareGroup) holdReadyResponses() {
 	g.calls = waiting
 }
 
-// keptTopics returns the names of the ledger's existing topics, without those that a deletion may be about.
+// keptTopics returns the topics in which the group has state and will keep it, even if no member subscribes to them.
+// The ledger initializes partitions that are added to them. While a request deletes state, no topic is sure to stay.
 func (g *shareGroup) keptTopics() map[string]bool {
 	if g.awaitsTask(kmsg.DeleteGroups) || g.awaitsTask(kmsg.DeleteShareGroupOffsets) {
 		return nil
@@ -101,17 +102,19 @@ func (g *shareGroup) keptTopics() map[string]bool {
 }
 
 // retarget assigns the initialized partitions, separately for each subscription. It starts a new epoch
-// if the group's review demands one, or a target has changed.
+// if a member's target has changed, or if a change of the members has already asked for one.
 func (g *shareGroup) retarget() {
 	bySubscription := make(map[string][]*shareMember)
 	for _, x := range g.sorted() {
 		key := subscriptionKey(x.names, "")
 		bySubscription[key] = append(bySubscription[key], x)
 	}
+	needsEpoch := g.review == always
 	for _, members := range bySubscription {
-		g.assignTargets(members, g.ledger.assignable(members[0].names))
+		changed := g.assignTargets(members, g.ledger.assignable(members[0].names))
+		needsEpoch = needsEpoch || changed
 	}
-	if g.review == always {
+	if needsEpoch {
 		g.nextGeneration()
 		g.newEpoch = true
 		g.m.stats.Rebalances++
@@ -119,8 +122,8 @@ func (g *shareGroup) retarget() {
 	g.review = never
 }
 
-// assignTargets spreads partitions over members. If a target changes, the group needs a new epoch.
-func (g *shareGroup) assignTargets(members []*shareMember, partitions partitionSet) {
+// assignTargets spreads partitions over members, and reports whether that has changed a member's target.
+func (g *shareGroup) assignTargets(members []*shareMember, partitions partitionSet) (changed bool) {
 	previous := make([][]int, len(members)) // each member's target, as indexes into partitions
 	for i, x := range members {
 		for _, p := range x.target {
@@ -137,7 +140,8 @@ func (g *shareGroup) assignTargets(members []*shareMember, partitions partitionS
 		if x := members[i]; !slices.Equal(target, x.target) {
 			x.target = target
 			g.unsaved[x.id] |= targetRecord
-			g.review = always
+			changed = true
 		}
 	}
+	return changed
 }

@@ -177,7 +177,8 @@ func (g *shareGroup) deleteState(c *shareCall, partitions []SharePartition, done
 	})
 }
 
-// delete first deletes the group's state in all partitions. completeDeletion does the rest.
+// delete starts a DeleteGroups by deleting the group's state in all partitions. If one of them fails, the request
+// gets that error. Otherwise it is marked, and completeDeletion erases the group and responds.
 func (g *shareGroup) delete(c call) {
 	if g.m.refuseIfSealed(c, topicNamesOf(g.ledger.list(initializing, initialized))) {
 		return
@@ -196,7 +197,7 @@ func (g *shareGroup) delete(c call) {
 			accepted.finish(deletionResponse(g.name, f.code, f.message))
 			return
 		}
-		accepted.erasesGroup = true
+		accepted.erasesGroup = true // success: the next settle calls completeDeletion
 	})
 }
 

@@ -99,8 +99,9 @@ func (l *ledger) newTask(partitions []SharePartition, awaited bool, done func())
 	}}
 }
 
-// flushed notes that the outbox has the records that the planned commands depend on.
-func (l *ledger) flushed() {
+// holdUntilStored makes the planned commands wait for the commit of the records that the outbox has just got.
+// No earlier commands wait: settle has sent those before it flushes.
+func (l *ledger) holdUntilStored() {
 	l.storing = l.planned
 	l.planned = nil
 }

@@ -28,7 +28,7 @@ type stagedType struct {
 
 // recordFormat describes the records with one kind of key. Their values have version 0, which is flexible.
 type recordFormat struct {
-	named  bool              // the key has a second name after the group's
+	named  bool              // the key also names a member or a regular expression
 	decode func(*reader) any // reads a value after its version
 }
 
@@ -102,7 +102,7 @@ func (f recordFormat) read(value []byte) (any, error) {
 // uses, which an interrupted conversion or deletion has left.
 func (m *Machine) restoreStaged() {
 	for _, name := range slices.Sorted(maps.Keys(m.staged)) {
-		g := m.loaded(name)
+		g := m.openForLoad(name)
 		records := m.staged[name]
 		i := slices.IndexFunc(stagedTypes, func(t stagedType) bool { return records.has(t.mainKey) })
 		if i >= 0 && !g.hasRecords() { // a classic record overrides all others
@@ -118,7 +118,7 @@ func (m *Machine) restoreStaged() {
 	m.staged = nil
 }
 
-// has reports whether there is a value for a key without a second name.
+// has reports whether there is a value for a kind of key that names only the group, such as that of its epoch.
 func (s staged) has(kind int16) bool {
 	_, ok := s[stagedKey{kind: kind}]
 	return ok
@@ -132,7 +132,7 @@ func (s staged) take[V any](kind int16, name string) V {
 	return value
 }
 
-// names returns the second names of the keys of one kind, sorted.
+// names returns the members or regular expressions that the keys of one kind name, sorted.
 func (s staged) names(kind int16) (names []string) {
 	for key := range s {
 		if key.kind == kind {

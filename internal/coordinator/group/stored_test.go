@@ -49,7 +49,7 @@ func TestEveryFieldOfAClassicGroupIsStored(t *testing.T) {
 			x.protocols[0].name = *g.protocol
 		}
 		m, err := loadRecords(Record{groupKey(g.name), g.encodeGeneration((*classicMember).assignmentOrEmpty)})
-		return *m.loaded(g.name).asClassic(), err
+		return *m.openForLoad(g.name).asClassic(), err
 	}, groupNotStored, clientNotStored,
 		"classicGroup: members static votes topics topicsKnown logged leaderUnannounced joining joinDeadline initial unsynced syncDeadline storingAssignment",
 		"classicMember: isNew unsynced joins syncs session counted")
@@ -74,7 +74,7 @@ func TestEveryFieldOfAConsumerGroupIsStored(t *testing.T) {
 				g.markUnsaved(x, allRecords)
 			}
 			m, err := loadRecords(g.takeUnsaved()...)
-			restoreConsumerGroup(m.loaded(g.name), m.staged[g.name])
+			restoreConsumerGroup(m.openForLoad(g.name), m.staged[g.name])
 			return *m.membershipOf(g.name).(*consumerGroup), err
 		}, groupNotStored, constantProtocol, clientNotStored,
 			"consumerGroup: static classics subscriptions assignor review overdue deferred unsaved counted estimated undowngradable",
@@ -94,7 +94,7 @@ func TestEveryFieldOfAShareGroupIsStored(t *testing.T) {
 			g.members[x.id], g.unsaved[x.id] = x, allRecords
 		}
 		m, err := loadRecords(g.takeUnsaved()...)
-		restoreShareGroup(m.loaded(g.name), m.staged[g.name])
+		restoreShareGroup(m.openForLoad(g.name), m.staged[g.name])
 		return *m.membershipOf(g.name).(*shareGroup), err
 	}, groupNotStored, constantProtocol, clientNotStored,
 		"shareGroup: calls wake review overdue newEpoch unsaved counted", "shareMember: session sessionExpired",

@@ -66,7 +66,7 @@ func (m *Machine) LoadUndecided(rec Record, producer int64) error {
 	if err != nil {
 		return err
 	}
-	g := m.loaded(name)
+	g := m.openForLoad(name)
 	m.holdOffset(producer, heldOffset{g, topicPartition{topic, partition}, g.slot(topic, partition)}, c)
 	return nil
 }
