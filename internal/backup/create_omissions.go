@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/client/tagged"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 )
 
 const (
@@ -204,7 +205,7 @@ func (c *creator) quotas(ctx context.Context, _ *Manifest) (names []string, _ er
 func entityName(entity kadm.ClientQuotaEntity) string {
 	var parts []string
 	for _, part := range entity {
-		name := clientutil.DefaultEntity
+		name := userinput.DefaultEntity
 		if part.Name != nil {
 			name = *part.Name
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
-	"github.com/raftsman/raftsman/internal/security/auth"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -43,7 +42,7 @@ func TestOmissionsAreNamed(t *testing.T) {
 		setTimeout(from, "of-"+name, "50000")
 	}
 	setBrokers(t, from, "", "num.partitions=7 message.max.bytes=5000")
-	quota, err := clientutil.NewQuotaChange(auth.Entity{ClientID: auth.Named("batch")})
+	quota, err := clientutil.NewQuotaChange("", "batch", "")
 	noError(t, errors.Join(err, quota.Set("producer_byte_rate", "1MiB"), quota.Apply(ctx, kadm.NewClient(from))))
 
 	m, err := Create(ctx, place, from, CreateOptions{Topics: []string{"a", "b"}})

@@ -157,6 +157,7 @@ func startProtected(t *testing.T, s *stage) {
 	s.save(t, "no-letters.yaml", "groups: [{name: workers, config: {}}]\n")
 	s.run(t,
 		"topic create vault -p 1 -c deletion.protection.enable=true", "produce vault", "cluster config set delete.topic.enable=false",
+		"topic create dlq.workers -p 1 -c errors.deadletterqueue.group.enable=true",
 		"group config set workers errors.deadletterqueue.topic.name=dlq.workers",
 	)
 	s.witness(t, "consume vault", "yes")

@@ -43,6 +43,7 @@ func TestConfigCommandsNameTheirLosses(t *testing.T) {
 	expectLine(t, 0, "", "cluster config set offsets.retention.minutes=1h --node 1", "groups may lose offsets")
 	expectLine(t, 0, "", "topic config unset own retention.ms --dry-run -o json", `"warnings": [ "topic own may lose records: retention.ms goes from 30d to 7d" ]`)
 	expectLine(t, 0, "", "topic set a --config retention.bytes=1GiB", "topic a may lose records: retention.bytes goes from unlimited to 1GiB")
+	expectLine(t, 0, "", "topic create dlq.q -p 1 -c errors.deadletterqueue.group.enable=true")
 	expectLine(t, 0, "", "group config set q errors.deadletterqueue.topic.name=dlq.q")
 	expectLine(t, 0, "", "group config unset q errors.deadletterqueue.topic.name", "group q may drop rejected")
 	for _, harmless := range []string{"topic config set a retention.ms=forever", "cluster config set num.partitions=2", "group config set q share.retry.backoff.ms=1s"} {

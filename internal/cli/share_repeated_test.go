@@ -33,6 +33,7 @@ func TestShareScripts(t *testing.T) {
 
 	t.Run("a backup has the settings of a group that has not started", func(t *testing.T) {
 		dir, selection := t.TempDir(), t.TempDir()
+		expectLine(t, 0, "", "cluster config set errors.deadletterqueue.auto.create.topics.enable=true")
 		expectLine(t, 0, "", "group config set later errors.deadletterqueue.topic.name=dlq.later")
 		expectLine(t, 0, "", "backup create --quiet "+dir)
 		expectLine(t, 0, "", "backup create --quiet "+selection+" jobs")

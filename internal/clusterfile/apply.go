@@ -81,6 +81,11 @@ func (c *Cluster) Plan(ctx context.Context, want *Document, opts Options) (*Plan
 		return nil, err
 	}
 	plan, refused := newPlan(want, have, opts, c.User)
+	unfit, err := c.checkDeadLetterTopics(ctx, want, have, plan)
+	if err != nil {
+		return nil, err
+	}
+	refused = append(refused, unfit...)
 	check := requests{node: c.Node, validateOnly: true, verdicts: map[clientutil.ConfigResource]losses.Verdict{}}
 	for _, s := range plan.checks() {
 		_, more, err := s.run(ctx, check, checkSize)

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/raftsman/raftsman/internal/base/textio"
-	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -96,7 +96,7 @@ func formatQuota(e auth.Entity, q quota) *yaml.Node {
 	e.User.Name = userText(e.User.Name)
 	for _, part := range e.Parts() {
 		if part.Present {
-			put(entry, part.Type, text(cmp.Or(part.Name, clientutil.DefaultEntity)))
+			put(entry, part.Type, text(cmp.Or(part.Name, userinput.DefaultEntity)))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.limits)) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -12,7 +13,7 @@ func (p *parser) user(into map[string]user, entry field) {
 	f := p.object(entry, "name", "password-file", "password-env")
 	name := p.name(entry, f["name"])
 	if name != "" {
-		name = strings.TrimPrefix(name, auth.UserPrefix)
+		name = userinput.UserName(name)
 		p.check(f["name"], auth.CheckUserName(name))
 	}
 	p.once(entry, name, "")
@@ -63,9 +64,6 @@ func (p *parser) acl(into map[auth.ACL]int, entry field) {
 				if !p.check(entry, a.Validate()) {
 					return
 				}
-				if why := neverMatches(a); why != "" { // Kafka's tools create such ACLs, so an export may have them
-					p.warnings.addf(entry.line, "this ACL has no effect: %s", why)
-				}
 				into[a] = entry.line
 			}
 		}
@@ -106,29 +104,6 @@ func (p *parser) actions(f map[string]field) (actions []auth.ACL) {
 	return actions
 }
 
-// neverMatches says why no request can match an ACL, or returns "".
-func neverMatches(a auth.ACL) string {
-	kind, name, _ := strings.Cut(a.Principal, ":")
-	compact := strings.ReplaceAll(name, " ", "")
-	switch _, isAddress := auth.ParseHost(a.Host); {
-	case !auth.CanMatch(a.Principal):
-		return "principals have the form User:NAME or Group:NAME"
-	case strings.HasPrefix(name, " "):
-		return "remove the space after " + kind + ":"
-	case strings.Contains(compact, ","+auth.UserPrefix), strings.Contains(compact, ","+auth.GroupPrefix):
-		return `write several principals as a list, such as ["User:a", "User:b"]`
-	case !isAddress && a.Host != auth.Wildcard:
-		return "host must be an IP address or a CIDR range"
-	case !a.Operation.AppliesTo(a.Type):
-		return a.Operation.String() + " does not apply to a " + a.Type.String()
-	case a.Name == auth.Wildcard && a.Pattern == auth.Prefixed, a.Type == auth.TopicType && a.Name != auth.Wildcard && strings.Contains(a.Name, auth.Wildcard):
-		return `* stands for all names only by itself; for a prefix, leave it out and add "prefixed: true"`
-	case a.Type == auth.TopicType && strings.ContainsAny(a.Name, ", "):
-		return "write several topics as a list, such as [a, b]"
-	}
-	return ""
-}
-
 var quotaNames = []string{auth.ProducerByteRate, auth.ConsumerByteRate, auth.RequestPercentage, auth.ControllerMutationRate, auth.ConnectionCreationRate}
 
 // quotaKey spells a quota as the flags of raftsman quota set do.
@@ -140,16 +115,8 @@ func (p *parser) quota(into map[auth.Entity]quota, entry field) {
 		keys = append(keys, quotaKey(name))
 	}
 	f := p.object(entry, keys...)
-	var entity auth.Entity
-	for _, part := range entity.Parts() {
-		if name := p.text(f[part.Type]); name == clientutil.DefaultEntity {
-			*part.Selector = auth.Default()
-		} else if name != "" {
-			*part.Selector = auth.Named(name)
-		}
-	}
-	entity.User.Name = strings.TrimPrefix(entity.User.Name, auth.UserPrefix)
-	p.check(entry, entity.Validate())
+	entity, err := userinput.Entity(p.text(f["user"]), p.text(f["client-id"]), p.text(f["ip"]))
+	p.check(entry, err)
 	p.once(entry, entity.Path(), "")
 	limits := auth.Limits{}
 	for _, name := range quotaNames {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/bootstrap/enroll"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -45,7 +46,11 @@ func (p *planner) planUsers() {
 	for _, name := range union(p.want.users, p.have.users, cmp.Compare) {
 		want, listed := p.want.users[name]
 		s := step[credential]{Change{Kind: "user", Name: name}, want.line, credential{name, want.password}}
-		switch _, exists := p.have.users[name]; {
+		_, exists := p.have.users[name]
+		if listed {
+			p.objectTo(want.line, userinput.CheckNewUser(name), exists)
+		}
+		switch {
 		case !listed && p.prunes(name) && !p.protected(name):
 			s.Action = remove
 			p.removedUsers = append(p.removedUsers, s)
@@ -72,10 +77,11 @@ func (p *planner) planACLs() {
 	for _, a := range union(p.want.acls, p.have.acls, byPrincipal) {
 		line, listed := p.want.acls[a]
 		group, isGroup := strings.CutPrefix(a.Principal, auth.GroupPrefix)
-		if listed && isGroup && (p.have.caller == nil || !p.have.caller.ReadsGroups) {
-			p.Warnings.addf(line, "this ACL has no effect: groups need --oauth-groups-claim on all nodes")
+		_, exists := p.have.acls[a]
+		if listed {
+			p.checkACL(a, line, exists)
 		}
-		switch _, exists := p.have.acls[a]; {
+		switch {
 		case !exists:
 			p.result.acls[a] = line
 			p.addedACLs[a.Permission] = append(p.addedACLs[a.Permission], step[auth.ACL]{Change{create, "acl", a.String(), nil}, line, a})
@@ -95,9 +101,32 @@ func (p *planner) planACLs() {
 	}
 }
 
+func (p *planner) checkACL(a auth.ACL, line int, exists bool) {
+	err := userinput.CheckACL(a)
+	if err == nil && userinput.ForGroup(a) && (p.have.caller == nil || !p.have.caller.ReadsGroups) {
+		err = userinput.ErrGroupsIgnored
+	}
+	p.objectTo(line, err, exists)
+}
+
+// objectTo refuses an entry that would have no effect, as the commands do. It only warns of one that the
+// cluster has already, because Kafka's tools create them and an export has them.
+func (p *planner) objectTo(line int, err error, exists bool) {
+	switch {
+	case err == nil:
+	case exists:
+		p.Warnings.addf(line, "%w", err)
+	default:
+		p.refused.addf(line, "%w", err)
+	}
+}
+
 func (p *planner) planQuota(entity auth.Entity) {
 	want, listed := p.want.quotas[entity]
 	from, to := p.have.quotas[entity].limits, want.limits
+	if len(to) > 0 {
+		p.objectTo(want.line, userinput.CheckEntity(entity), maps.Equal(from, to))
+	}
 	if !listed && !p.prunesQuota(entity) || maps.Equal(from, to) {
 		return
 	}

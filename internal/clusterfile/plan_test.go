@@ -156,13 +156,28 @@ func TestWarnings(t *testing.T) {
 	warns("topics: [{name: new, replication-factor: 2}]", "while either node is down")
 	warns("topics: [{name: two, replication-factor: 2}]", "")
 	warns("topics: [{name: three, replication-factor: 2}]", "keeps three replicas")
-	warns("acls: [{deny: 'User: a', topic: t, operation: read}]", "remove the space")
-	warns("acls: [{deny: 'User:a, User:b', topic: t, operation: read}]", "several principals")
-	warns("acls: [{deny: 'User:CN=a, O=b', topic: t, operation: read}]", "")
-	warns("acls: [{deny: 'user:a', topic: t, operation: read}]", "User:NAME")
-	warns("acls: [{deny: 'User:a', topic: 't*', operation: read}]", "prefixed: true")
-	warns("acls: [{deny: 'User:a', topic: t, operation: read, host: vm1}]", "IP address")
-	warns("acls: [{deny: 'User:a', group: g, operation: write}]", "does not apply")
+}
+
+func TestEntriesWithoutEffectAreRefusedUnlessTheyExist(t *testing.T) {
+	f := func(entry, cause string) {
+		t.Helper()
+		_, refused := newPlan(parse(t, entry), stateOf(t, "topics: []"), Options{}, "me")
+		warnings := planOf(t, entry, entry, false).Warnings
+		for _, got := range []Problems{refused, warnings} {
+			if len(got) != min(len(cause), 1) || !strings.Contains(got.Error(), cause) {
+				t.Errorf("got %q, want %q", got, cause)
+			}
+		}
+	}
+	f("acls: [{deny: 'User: a', topic: t, operation: read}]", "remove the space")
+	f("acls: [{deny: 'User:a, User:b', topic: t, operation: read}]", "several principals")
+	f("acls: [{deny: 'User:CN=a, O=b', topic: t, operation: read}]", "")
+	f("acls: [{deny: 'user:a', topic: t, operation: read}]", "User:NAME")
+	f("acls: [{deny: 'User:a', topic: 't*', operation: read}]", "prefixed: true")
+	f("acls: [{deny: 'User:a', topic: t, operation: read, host: vm1}]", "IP address")
+	f("acls: [{deny: 'User:a', group: g, operation: write}]", "does not apply")
+	f("quotas: [{user: '*', producer-byte-rate: 1}]", "<default>")
+	f("users: [{name: 'user:a'}]", `the name is "a"`)
 }
 
 func TestPasswordsAreComparedOverClosedConnections(t *testing.T) {

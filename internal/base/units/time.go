@@ -2,24 +2,9 @@ package units
 
 import (
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 )
-
-// ParseTime reads a date as ParseDate does, by default in now's zone, milliseconds
-// since 1970, or a duration from now such as -7d.
-func ParseTime(text string, now time.Time) (time.Time, bool) {
-	text = strings.TrimSpace(text)
-	if t, _, ok := ParseDate(text, now.Location()); ok {
-		return t, true
-	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return time.UnixMilli(ms), ms >= 0
-	}
-	ago, err := ParseDuration(text)
-	return now.Add(ago), err == nil
-}
 
 var (
 	// zoneName follows the offset in the times that Java and Go print.

@@ -74,14 +74,42 @@ func TestParseTime(t *testing.T) {
 	now := time.Date(2026, 3, 8, 12, 0, 0, 0, time.FixedZone("", 3600))
 	for text, want := range map[string]string{
 		"2026-03-01T08:00:00Z": "2026-03-01 08:00:00", "2026-03-01 08:00": "2026-03-01 07:00:00", "2026-03-01": "2026-02-28 23:00:00",
-		"-7d": "2026-03-01 11:00:00", "-1 day": "2026-03-07 11:00:00", "1500": "1970-01-01 00:00:01",
+		"-7d": "2026-03-01 11:00:00", "-1 day": "2026-03-07 11:00:00", "1700000000000": "2023-11-14 22:13:20", "+1h": "2026-03-08 12:00:00",
 	} {
-		if got, ok := ParseTime(text, now); !ok || got.UTC().Format(time.DateTime) != want {
-			t.Errorf("%q: got %v, %v", text, got, ok)
+		if got, err := ParseTime(text, now); err != nil || got.UTC().Format(time.DateTime) != want {
+			t.Errorf("%q: got %v, %v", text, got, err)
 		}
 	}
-	if _, ok := ParseTime("03/01/2026", now); ok {
-		t.Error("a date that countries read differently was taken")
+}
+
+func TestParseTimeRefuses(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Date(2026, 3, 8, 12, 0, 0, 0, berlin)
+	for text, want := range map[string]string{
+		"03/01/2026":       "it must be a time such as",
+		"5m":               "write -5m for the past",
+		"-5":               "as in -5m",
+		"1730":             "milliseconds since 1970",
+		"1700000000":       "write milliseconds, 1700000000000",
+		"17:30":            "write 2026-03-08 17:30",
+		"2027-02-30":       "no day 2027-02-30",
+		"2027-01-05 7pm":   "with 24 hours",
+		"1969-12-31":       "before 1970",
+		"2026-03-29 02:30": "the clocks skip this time",
+		"2026-10-25 02:30": "write 2026-10-25 02:30:00 +02:00 or 2026-10-25 02:30:00 +01:00",
+	} {
+		if got, err := ParseTime(text, now); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, %v; want %q", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"2026-03-29 01:59", "2026-03-29 03:00", "2026-10-25 02:30 +01:00", "2026-10-25 03:00", "2026-10-25 01:59:59.5"} {
+		got, err := ParseTime(text, now)
+		if again, _ := ParseTime(FormatInstant(got), now.UTC()); err != nil || !again.Equal(got) {
+			t.Errorf("%q: got %v, %v, which is read again as %v", text, got, err, again)
+		}
 	}
 }
 

@@ -92,6 +92,9 @@ func sendChange(ctx context.Context, cmd *cobra.Command, client kmsg.Requestor, 
 	if errors.As(err, new(losses.Refusal)) {
 		return nil, exitcode.With(exitcode.Refused, err)
 	}
+	if errors.As(err, new(config.Invalid)) {
+		return nil, exitcode.Invalid(err)
+	}
 	warnings = verdict.Warnings()
 	if change.DryRun && !change.AcceptLoss && verdict.Deletes() {
 		warnings = append(warnings, losses.NeedsAcceptance)

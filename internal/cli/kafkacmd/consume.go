@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -45,7 +46,7 @@ type ConsumeFlags struct {
 	From    clientutil.Where
 	to      *clientutil.Where // nil: no --until
 	print   printer
-	filter  clientutil.Filter
+	filter  userinput.Filter
 	schemas *schema.Registry // nil without --decode
 }
 
@@ -173,7 +174,7 @@ func (c *ConsumeFlags) parse() (err error) {
 	case c.Timeout <= 0:
 		return fmt.Errorf("--timeout is %s: it must be positive", c.Timeout)
 	}
-	if c.filter, err = clientutil.NewFilter(c.key, c.value, c.headers); err != nil {
+	if c.filter, err = userinput.NewFilter(c.key, c.value, c.headers); err != nil {
 		return fmt.Errorf("--%w", err)
 	}
 	c.print, err = newPrinter(c.format, c.printKey, c.printOffset)

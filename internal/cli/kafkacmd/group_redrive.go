@@ -59,10 +59,11 @@ concurrent run can append it twice.`,
 				return exitcode.Invalid(errors.New("--timeout must be positive"))
 			}
 			if cmd.Flags().Changed("skip-before") {
-				var ok bool
-				if opts.SkipBefore, ok = units.ParseTime(strings.TrimPrefix(before, "@"), time.Now()); !ok {
-					return exitcode.Invalid(fmt.Errorf("--skip-before %q: it must be a time, such as @2026-11-21T08:00:00Z or @-7d", before))
+				opts.SkipBefore, err = units.ParseTime(strings.TrimPrefix(before, "@"), time.Now())
+				if err != nil {
+					return exitcode.Invalid(fmt.Errorf("--skip-before %q: %w", before, err))
 				}
+				noteInstant(cmd, "--skip-before", opts.SkipBefore)
 			}
 			var result redrive.Result
 			err = kafka.AdminWith(cmd, copyProducer(), func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {

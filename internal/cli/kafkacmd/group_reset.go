@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -50,9 +49,9 @@ with new delivery counts.`,
   raftsman group reset orders-workers --share --to start --topic orders --execute`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			where, err := clientutil.ParseWhere("--to", to, time.Now())
+			where, err := readWhere(cmd, "--to", to)
 			if err != nil {
-				return exitcode.Invalid(err)
+				return err
 			}
 			chosen, err := parseChosen(topics)
 			if err != nil {

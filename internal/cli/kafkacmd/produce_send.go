@@ -59,8 +59,9 @@ type sender struct {
 	mu      sync.Mutex
 	stopped bool // no further record is sent
 	sum     produceSummary
-	sent    int64 // records
-	last    int64 // the last line that was sent or skipped
+	sent    int64        // records
+	last    int64        // the last line that was sent or skipped
+	deleted *deletedKeys // nil if a flag chooses the partitions, or there is only one
 	first   failedRecord
 	refused *kgo.Record // one that got POLICY_VIOLATION
 }
@@ -148,6 +149,7 @@ func (s *sender) admit(l inputLine) (int64, error) {
 		s.sum.Blank++
 	default:
 		s.sent++
+		s.deleted.note(l.record)
 		s.pending.Add(1)
 	}
 	s.last = l.number

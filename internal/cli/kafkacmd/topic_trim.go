@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -57,9 +56,9 @@ func newTopicTrim() *cobra.Command {
 }
 
 func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
-	where, err := clientutil.ParseWhere("--before", t.before, time.Now())
+	where, err := readWhere(cmd, "--before", t.before)
 	if err != nil {
-		return exitcode.Invalid(err)
+		return err
 	}
 	var plan []trimmed
 	if err := t.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -128,19 +128,13 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 	return cmd
 }
 
-func createACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []auth.ACL, err error) {
-	if slices.ContainsFunc(f.grants, func(g grant) bool { return strings.HasPrefix(g.principal, auth.GroupPrefix+" ") }) {
-		return nil, exitcode.Invalid(fmt.Errorf("the ACL would never match: remove the space after %q", auth.GroupPrefix))
-	}
-	if slices.ContainsFunc(f.grants, func(g grant) bool { return strings.HasPrefix(g.principal, auth.GroupPrefix) }) {
-		if reads, err := clientutil.ReadsGroups(ctx, client); err != nil {
-			return nil, err
-		} else if !reads {
-			return nil, exitcode.Invalid(errors.New("an ACL for a group would have no effect: first give all nodes --oauth-groups-claim"))
-		}
-	}
-	for _, w := range f.filters() {
-		acls = append(acls, aclOf(w.ResourceType, *w.ResourceName, w.ResourcePatternType, *w.Principal, *w.Host, w.Operation, w.PermissionType))
+func createACLs(ctx context.Context, client *kgo.Client, f *aclFlags) ([]auth.ACL, error) {
+	acls := f.acls()
+	err := clientutil.CheckGroupACLs(ctx, client, acls)
+	if errors.Is(err, userinput.ErrGroupsIgnored) {
+		return nil, exitcode.Invalid(err)
+	} else if err != nil {
+		return nil, err
 	}
 	results, err := clientutil.CreateACLs(ctx, client, acls)
 	if err = cmp.Or(append(results, err)...); err != nil {

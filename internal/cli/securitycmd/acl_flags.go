@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -58,7 +58,7 @@ func (f *aclFlags) parse(create bool) error {
 	}
 	for permission, principals := range map[auth.Permission][]string{auth.Allow: f.allow, auth.Deny: f.deny, auth.AnyPermission: f.principals} {
 		for _, principal := range principals {
-			if create && !auth.CanMatch(principal) || auth.CheckPrincipal(principal) != nil {
+			if auth.CheckPrincipal(principal) != nil {
 				return fmt.Errorf("principal %q: use User:NAME or Group:NAME", principal)
 			}
 			f.grants = append(f.grants, grant{permission, principal})
@@ -91,26 +91,17 @@ func (f *aclFlags) parse(create bool) error {
 	case create:
 		f.pattern = auth.Literal
 	}
-	if f.creates = create; create {
+	f.creates = create
+	if create {
 		return f.checkComplete()
 	}
 	return nil
 }
 
-// checkComplete refuses ACLs that would never match: a deny among them would protect nothing.
+// checkComplete checks the ACLs to create.
 func (f *aclFlags) checkComplete() error {
 	if len(f.grants) == 0 || len(f.resources) == 0 || len(f.operations) == 0 {
 		return errors.New("an ACL needs --allow or --deny, a resource (--topic, --group, --transactional-id or --cluster), and --operation")
-	}
-	for _, host := range f.hosts {
-		if _, ok := auth.ParseHost(host); !ok && host != auth.Wildcard {
-			return fmt.Errorf("--host %q: use an IP address or a CIDR range; host names are not resolved", host)
-		}
-	}
-	for _, r := range f.resources {
-		if r.Type == auth.TopicType && strings.Contains(r.Name, auth.Wildcard) && r.Name != auth.Wildcard || r.Name == auth.Wildcard && f.prefixed {
-			return fmt.Errorf("--%s %q: * stands for all names only by itself; for a prefix give the name without it, and --prefixed", r.Type, r.Name)
-		}
 	}
 	for _, op := range f.operations {
 		if !slices.ContainsFunc(f.resources, func(r auth.Resource) bool { return op.AppliesTo(r.Type) }) {
@@ -120,7 +111,23 @@ func (f *aclFlags) checkComplete() error {
 	if len(f.hosts) == 0 {
 		f.hosts = []string{auth.Wildcard}
 	}
+	if slices.Contains(f.hosts, "") {
+		return errors.New("--host has an empty entry: remove the extra comma")
+	}
+	for _, a := range f.acls() {
+		if err := userinput.CheckACL(a); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// acls returns those that complete flags describe.
+func (f *aclFlags) acls() (all []auth.ACL) {
+	for _, w := range f.filters() {
+		all = append(all, aclOf(w.ResourceType, *w.ResourceName, w.ResourcePatternType, *w.Principal, *w.Host, w.Operation, w.PermissionType))
+	}
+	return all
 }
 
 func (f *aclFlags) selectsAll() bool {

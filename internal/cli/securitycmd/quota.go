@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -73,8 +74,11 @@ func quotaChange(entity auth.Entity, values map[string]*string) (*clientutil.Quo
 		if p.Default && p.Name != "" {
 			return nil, fmt.Errorf("give either --%[1]s or --default-%[1]s", p.Type)
 		}
+		if p.Default {
+			p.Name = userinput.DefaultEntity
+		}
 	}
-	change, err := clientutil.NewQuotaChange(entity)
+	change, err := clientutil.NewQuotaChange(entity.User.Name, entity.ClientID.Name, entity.IP.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +90,7 @@ func quotaChange(entity auth.Entity, values map[string]*string) (*clientutil.Quo
 	if change.Empty() {
 		return nil, errors.New("name a quota to set, such as --producer-byte-rate 10MiB")
 	}
-	return change, nil
+	return change, change.Check()
 }
 
 func newQuotaList() *cobra.Command {

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/profile"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -72,9 +73,13 @@ func newSetPassword(verb, short string, exists bool) *cobra.Command {
 		Use: verb + " NAME", Short: short, Args: cmdutil.ExactArgs("NAME"),
 		Example: fmt.Sprintf("  raftsman user %[1]s alice --password-stdin < password.txt\n  raftsman user %[1]s billing --client-dir ./billing  # with a random password", verb),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := strings.TrimPrefix(args[0], auth.UserPrefix)
+			name := userinput.UserName(args[0])
 			password, err := choosePassword(cmd.InOrStdin(), fromStdin, clientDir != "")
-			if err = cmp.Or(auth.CheckUserName(name), err); err != nil {
+			checkName := userinput.CheckNewUser
+			if exists {
+				checkName = auth.CheckUserName
+			}
+			if err = cmp.Or(checkName(name), err); err != nil {
 				return exitcode.Invalid(err)
 			}
 			err = kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
@@ -186,7 +191,7 @@ func newUserDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user and end its connections; its ACLs stay", Example: "  raftsman user delete alice", Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := strings.TrimPrefix(args[0], auth.UserPrefix)
+			name := userinput.UserName(args[0])
 			if own, err := cmdutil.Profile(cmd.Context()); err == nil && own.User == name {
 				return exitcode.Invalid(fmt.Errorf("%q is the profile's own user: delete it as another one", name))
 			}

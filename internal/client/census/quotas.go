@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -70,7 +71,7 @@ func entityOf(components []kmsg.DescribeClientQuotasResponseEntryEntity) (e auth
 func entityText(components []kmsg.DescribeClientQuotasResponseEntryEntity) string {
 	var parts []string
 	for _, c := range components {
-		parts = append(parts, c.Type+"="+*cmp.Or(c.Name, new(clientutil.DefaultEntity)))
+		parts = append(parts, c.Type+"="+*cmp.Or(c.Name, new(userinput.DefaultEntity)))
 	}
 	return strings.Join(parts, " ")
 }

@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/base/units"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
-
-// DefaultEntity stands for each user, client id or address without a quota of its own.
-const DefaultEntity = "<default>"
 
 // Quota is an entity with its limits.
 type Quota struct {
@@ -32,7 +31,7 @@ func ListQuotas(ctx context.Context, adm *kadm.Client) ([]Quota, error) {
 		q := Quota{Limits: make(auth.Limits)}
 		for _, part := range d.Entity {
 			if field := map[string]*string{"user": &q.User, "client-id": &q.ClientID, "ip": &q.IP}[part.Type]; field != nil {
-				*field = *cmp.Or(part.Name, new(DefaultEntity))
+				*field = *cmp.Or(part.Name, new(userinput.DefaultEntity))
 			}
 		}
 		for _, v := range d.Values {
@@ -50,24 +49,22 @@ type QuotaChange struct {
 }
 
 // NewQuotaChange takes names as people type them, or as ListQuotas returns them.
-func NewQuotaChange(entity auth.Entity) (*QuotaChange, error) {
+func NewQuotaChange(user, clientID, ip string) (*QuotaChange, error) {
+	entity, err := userinput.Entity(user, clientID, ip)
 	c := &QuotaChange{entity: entity}
-	c.entity.User.Name = strings.TrimPrefix(entity.User.Name, auth.UserPrefix)
-	for _, p := range c.entity.Parts() {
-		switch {
-		case p.Default || p.Name == DefaultEntity:
-			*p.Selector = auth.Default()
+	for _, p := range entity.Parts() {
+		if p.Default {
 			c.entry.Entity = append(c.entry.Entity, kadm.ClientQuotaEntityComponent{Type: p.Type})
-		case p.Name != "":
-			p.Present = true
+		} else if p.Present {
 			c.entry.Entity = append(c.entry.Entity, kadm.ClientQuotaEntityComponent{Type: p.Type, Name: &p.Name})
 		}
 	}
-	return c, c.entity.Validate()
+	return c, err
 }
 
 // Set adds a limit, such as 10MiB. The value "none" removes the limit, and "" leaves it as it is.
 func (c *QuotaChange) Set(name, value string) (err error) {
+	value = strings.TrimSpace(value)
 	if value == "" {
 		return nil
 	}
@@ -85,6 +82,14 @@ func (c *QuotaChange) Set(name, value string) (err error) {
 
 // Empty reports whether no limit would change.
 func (c *QuotaChange) Empty() bool { return len(c.entry.Ops) == 0 }
+
+// Check refuses to set a limit that would apply to nobody. Removing one is always allowed.
+func (c *QuotaChange) Check() error {
+	if slices.ContainsFunc(c.entry.Ops, func(op kadm.AlterClientQuotaOp) bool { return !op.Remove }) {
+		return userinput.CheckEntity(c.entity)
+	}
+	return nil
+}
 
 // Apply sends the change.
 func (c *QuotaChange) Apply(ctx context.Context, adm *kadm.Client) error {

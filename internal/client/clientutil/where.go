@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -34,24 +35,55 @@ const (
 // WhereHelp says what ParseWhere takes.
 const WhereHelp = "start, end, an offset, -N for the last N offsets of each partition, or @TIME: @2026-11-21T08:00:00Z, @2026-11-21, @-15m, @-7d, @MILLISECONDS"
 
-// ParseWhere reads the value of a flag; now is what @-15m counts from.
+// ParseWhere reads the value of a flag. A time without an offset is in now's zone, and @-15m counts from now.
 func ParseWhere(flag, text string, now time.Time) (Where, error) {
+	where, err := parseWhere(strings.TrimSpace(text), now)
+	if err != nil {
+		return Where{}, fmt.Errorf("%s %.100q: %w", flag, text, err)
+	}
+	return where, nil
+}
+
+func parseWhere(text string, now time.Time) (Where, error) {
 	switch text {
 	case "start", "beginning", "earliest":
 		return Where{Kind: ToEarliest}, nil
 	case "end", "latest":
 		return Where{Kind: ToLatest}, nil
 	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
-		return Where{Kind: ToOffset, Offset: n}, nil
-	} else if err == nil && n > -1<<62 {
+	if at, marked := strings.CutPrefix(text, "@"); marked || strings.Contains(at, ":") {
+		t, err := units.ParseTime(at, now)
+		return Where{Kind: ToTime, Millis: t.UnixMilli()}, err
+	}
+	where, err := ParseOffset(text)
+	if errors.Is(err, errNoOffset) {
+		err = errors.New("it must be " + WhereHelp)
+	}
+	return where, err
+}
+
+var (
+	errNoOffset   = errors.New("it must be an offset such as 4200, or -10 for the last ten")
+	withThousands = regexp.MustCompile(`^-?\d{1,3}(?:[,. _]\d{3})+$`)
+)
+
+// ParseOffset reads an offset, or -N for the last N offsets.
+func ParseOffset(text string) (Where, error) {
+	text = strings.TrimSpace(text)
+	n, err := strconv.ParseInt(text, 10, 63)
+	switch {
+	case withThousands.MatchString(text):
+		return Where{}, errors.New("write one offset, without separators, such as 4200")
+	case err != nil:
+		return Where{}, errNoOffset
+	case n == 0 && text[0] == '-':
+		return Where{Kind: ToLatest}, nil
+	case n < 0:
 		return Where{Kind: ToTail, Offset: -n}, nil
+	case text[0] == '+':
+		return Where{}, errors.New("an offset cannot be relative to the present one: write it without the +")
 	}
-	at, marked := strings.CutPrefix(text, "@")
-	if t, ok := units.ParseTime(at, now); ok && (marked || strings.Contains(at, ":")) && t.UnixMilli() >= 0 {
-		return Where{Kind: ToTime, Millis: t.UnixMilli()}, nil
-	}
-	return Where{}, fmt.Errorf("%s %q: it must be %s", flag, text, WhereHelp)
+	return Where{Kind: ToOffset, Offset: n}, nil
 }
 
 // Limits are where the partitions begin and end, and where a time is.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,7 @@ type Change struct {
 }
 
 // Send makes the change, unless the node's verdict gives a Refusal. Without values, it sends nothing.
-// For the settings of one node, client must be that node.
+// A dead-letter topic that cannot work is a config.Invalid. For the settings of one node, client must be that node.
 func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error) {
 	if len(c.Values) == 0 {
 		return Verdict{}, nil
@@ -35,6 +36,9 @@ func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error
 	}
 	// A server that ignores Ask would just make the change, so validation comes first.
 	verdict, err := c.request(ctx, client, true)
+	if err == nil {
+		err = c.checkDeadLetterTopic(ctx, client, &verdict)
+	}
 	if err != nil || c.DryRun {
 		return verdict, err
 	}
@@ -43,6 +47,22 @@ func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error
 	}
 	_, err = c.request(ctx, client, false)
 	return verdict, err
+}
+
+// checkDeadLetterTopic adds a note to the verdict if the client may not see all that matters.
+func (c Change) checkDeadLetterTopic(ctx context.Context, client kmsg.Requestor, verdict *Verdict) error {
+	name := c.Values[config.DeadLetterTopic]
+	if name == nil || strings.TrimSpace(*name) == "" {
+		return nil
+	}
+	topic, err := clientutil.DescribeDeadLetterTopic(ctx, client, strings.TrimSpace(*name))
+	if err != nil {
+		return err
+	}
+	if note := topic.Unchecked(); note != "" {
+		verdict.Notes = append(verdict.Notes, note)
+	}
+	return topic.Check()
 }
 
 func (c Change) request(ctx context.Context, client kmsg.Requestor, validateOnly bool) (Verdict, error) {

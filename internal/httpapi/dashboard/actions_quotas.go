@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
-	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 func (d *Dashboard) quotas(w http.ResponseWriter, r *http.Request) {
@@ -32,9 +31,7 @@ type quotaRequest struct {
 }
 
 func setQuota(ctx context.Context, c *call, in quotaRequest) (any, error) {
-	var entity auth.Entity
-	entity.User.Name, entity.ClientID.Name, entity.IP.Name = in.User, in.ClientID, in.IP
-	change, err := clientutil.NewQuotaChange(entity)
+	change, err := clientutil.NewQuotaChange(in.User, in.ClientID, in.IP)
 	if err != nil {
 		return nil, badRequest{err}
 	}

@@ -1,18 +1,13 @@
 package dashboard
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -35,7 +30,7 @@ func (d *Dashboard) schemas(ctx context.Context) (_ *schema.Registry, key string
 // content is a key or a value, and what the page shows of it.
 type content struct {
 	stored  []byte
-	json    []byte // as by readableJSON; nil unless it is JSON, or was decoded
+	json    []byte // as by userinput.ReadableJSON; nil unless it is JSON, or was decoded
 	decoded schema.Result
 	err     error // why it names a schema and was not decoded
 }
@@ -64,9 +59,9 @@ func (r *decodedRecord) content(ctx context.Context, part schema.Part) *content 
 	if *cached == nil {
 		c := &content{stored: stored, decoded: r.schemas.Decode(ctx, r.Record, part)}
 		if c.decoded.JSON != nil {
-			c.json = readableJSON(c.decoded.JSON)
-		} else if start := bytes.TrimSpace(stored); len(start) > 0 && strings.IndexByte(`{["`, start[0]) >= 0 {
-			c.json = readableJSON(stored)
+			c.json = userinput.ReadableJSON(c.decoded.JSON)
+		} else {
+			c.json = userinput.StoredJSON(stored)
 		}
 		if c.err = c.decoded.Err; r.schemas == nil && c.json == nil && schema.IsNamed(r.Record, part) {
 			c.err = errNoRegistry
@@ -84,49 +79,4 @@ func (r *decodedRecord) failure() error {
 		}
 	}
 	return nil
-}
-
-// readableJSON removes the spaces between tokens, and the escapes that JSON does not require.
-// Numbers and the order of members stay as they are. It returns nil for what is not JSON.
-func readableJSON(data []byte) []byte {
-	var compact bytes.Buffer
-	if !utf8.Valid(data) || json.Compact(&compact, data) != nil {
-		return nil
-	}
-	rest := compact.Bytes()
-	out := rest[:0] // no character is longer than its escape
-	for {
-		i := bytes.IndexByte(rest, '\\')
-		if i < 0 {
-			return append(out, rest...)
-		}
-		out, rest = append(out, rest[:i]...), rest[i:]
-		r, size := escapedRune(rest)
-		if r < ' ' || r == '"' || r == '\\' || utf16.IsSurrogate(r) {
-			out = append(out, rest[:size]...)
-		} else {
-			out = utf8.AppendRune(out, r)
-		}
-		rest = rest[size:]
-	}
-}
-
-// escapedRune reads the valid escape at the start of text. For one such as \n it returns 0.
-func escapedRune(text []byte) (r rune, size int) {
-	unit := func(digits []byte) rune {
-		n, _ := strconv.ParseUint(string(digits[:4]), 16, 16)
-		return rune(n)
-	}
-	switch text[1] {
-	case '/':
-		return '/', 2
-	case 'u':
-		if r = unit(text[2:]); bytes.HasPrefix(text[6:], []byte(`\u`)) {
-			if pair := utf16.DecodeRune(r, unit(text[8:])); pair != utf8.RuneError {
-				return pair, 12
-			}
-		}
-		return r, 6
-	}
-	return 0, 2
 }

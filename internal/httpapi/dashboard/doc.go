@@ -19,6 +19,7 @@
 //	GET /api/dashboard/node-traffic  this node's part of those two, for the other nodes
 //	GET /api/dashboard/letters   ?topic=NAME&group=NAME: what a redrive of the group's letters in the topic would do
 //	GET /api/dashboard/permissions   ?kind=topic&name=NAME: what the viewer may do with a topic, group or transaction
+//	GET /api/dashboard/place     ?from=time&at=TEXT&zone=NAME: how a typed time, or with from=offset an offset, is understood
 //	GET /api/dashboard/settings  ?topic=NAME: all its settings
 //	GET /api/dashboard/subjects  ?topic=NAME: whether the registry has schemas for its keys and values
 //	GET /api/dashboard/session   who the viewer is, and whether actions are offered

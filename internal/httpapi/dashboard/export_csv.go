@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -31,7 +32,7 @@ func (e *export) csvRow(ctx context.Context, r *decodedRecord) {
 		headers, _ = json.Marshal(line.Headers) // strings and bytes
 	}
 	fmt.Fprintf(&e.part, "%d,%d,%s,", r.Partition, r.Offset, line.Timestamp)
-	for _, text := range []string{key, value, string(readableJSON(headers))} {
+	for _, text := range []string{key, value, string(userinput.ReadableJSON(headers))} {
 		if text = keepAsText(text); len(text) > spreadsheetCell && utf16Len(text) > spreadsheetCell {
 			e.longCells++
 		}
@@ -47,7 +48,7 @@ func cellText(c *content) (text, encoding string) {
 		return "", "null"
 	case c.json != nil:
 		return string(c.json), "json"
-	case isBinary(c.stored):
+	case userinput.IsBinary(c.stored):
 		return base64.StdEncoding.EncodeToString(c.stored), "base64"
 	}
 	return string(c.stored), "text"

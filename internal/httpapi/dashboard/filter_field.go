@@ -4,65 +4,28 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
-const maxConditions = 16
-
 // condition compares a field of a JSON value, such as customer.city=Paris or total>100.
 type condition struct {
+	name     string // as it was typed
 	path     string // each name after a dot
 	operator string // empty: the field exists
 	text     string
 	quoted   bool
-	operand  operand  // the value of text
-	pattern  *pattern // text, if it is a regular expression
+	operand  operand            // the value of text
+	pattern  *userinput.Pattern // text, if it is a regular expression
 }
 
-var (
-	conjunct        = regexp.MustCompile(`(?s)(?:"(?:\\.|[^"\\])*"|.)+?(?:&&|$)`) // up to an && outside quotes
-	conditionSyntax = regexp.MustCompile(`(?s)^([^=!<>]+?)\s*(?:(==?|!=|[<>]=?)\s*(.*))?$`)
-	// otherSyntax finds, outside a value's quotes, the rest of an operator such as => or a second condition.
-	otherSyntax  = regexp.MustCompile(`(?i)^(?:[=>]|~\s*/.*/$)|^(?:"(?:\\.|[^"\\])*"|'[^']*'|[^"']*)(?:\s*\|\||\s+(?:and|or)\s.*[=<>])`)
-	yearFirst    = regexp.MustCompile(`^\d{4}(?:-|$)`) // a part of a date, which is ordered as text
-	pathSpelling = strings.NewReplacer("[]", "", "[*]", "", "[", ".", "]", "", `"`, "")
-)
-
-// parseConditions reads conditions that are joined by &&.
-func parseConditions(text string) (all []condition, err error) {
-	if strings.TrimSpace(text) == "" {
-		return nil, nil
-	}
-	for _, part := range conjunct.FindAllString(text, maxConditions+1) {
-		m := conditionSyntax.FindStringSubmatch(strings.TrimSpace(strings.TrimSuffix(part, "&&")))
-		if m == nil || m[2] == "" && strings.Contains(m[1], ":") || len(all) == maxConditions {
-			return nil, fmt.Errorf("field %.100q: write up to %d conditions such as customer.city=Paris && total>100", part, maxConditions)
-		}
-		if !isRegexp(m[3]) && otherSyntax.MatchString(m[3]) {
-			return nil, fmt.Errorf("field %.100q: compare with =, !=, <, <=, > or >=, join conditions with &&, and write alternatives as status=/paid|open/; if all this is one value, put it in quotes", part)
-		}
-		path := pathSpelling.Replace(strings.TrimPrefix(m[1], "$."))
-		c := condition{path: "." + strings.TrimPrefix(path, "."), operator: m[2], text: m[3]}
-		if isRegexp(c.text) && !strings.ContainsAny(c.operator, "<>") {
-			if c.pattern, err = parsePattern("field", c.text); err != nil {
-				return nil, err
-			}
-		} else if len(c.text) > 1 && c.text[0] == '\'' && strings.HasSuffix(c.text, "'") {
-			c.text = c.text[1 : len(c.text)-1]
-		} else {
-			c.text = unquote([]byte(c.text))
-		}
-		c.quoted, c.operand = c.text != m[3], parseOperand(c.text)
-		all = append(all, c)
-	}
-	return all, nil
-}
+// yearFirst finds a part of a date, which is ordered as text.
+var yearFirst = regexp.MustCompile(`^\d{4}(?:-|$)`)
 
 // unquote returns the content of a JSON string, and anything else as it is.
 func unquote(token []byte) string {
@@ -85,7 +48,7 @@ func (c *condition) holds(value []byte) (met, mismatch bool) {
 	}
 	text, isString := unquote(value), value[0] == '"'
 	if c.pattern != nil {
-		return c.pattern.matches([]byte(text)) != (c.operator == "!="), false
+		return c.pattern.Matches([]byte(text)) != (c.operator == "!="), false
 	}
 	if c.operator[0] == '=' || c.operator == "!=" {
 		equal, mismatch := c.equals(text, isString)
@@ -121,7 +84,7 @@ func (c *condition) equals(text string, isString bool) (equal, mismatch bool) {
 func isBlank(text string) bool { return text == "" || text == "null" || text == "NaN" || text == "[]" }
 
 // find returns the values in in.json that meet the condition, and why there may be others.
-func (c *condition) find(in *content) ([]span, gap) {
+func (c *condition) find(in *content) ([]userinput.Span, gap) {
 	w := fieldWalk{condition: c, document: in.json, decoded: in.decoded}
 	if len(in.json) > 0 {
 		w.value(c.path, true)
@@ -137,7 +100,7 @@ type fieldWalk struct {
 	document []byte
 	decoded  schema.Result
 	at       int
-	found    []span
+	found    []userinput.Span
 	gap      gap
 }
 
@@ -179,7 +142,7 @@ func (w *fieldWalk) check(start int) {
 		value = w.decoded.Scalar(value)
 	}
 	if met, mismatch := w.holds(value); met {
-		w.found = append(w.found, span{start, w.at})
+		w.found = append(w.found, userinput.Span{start, w.at})
 	} else if mismatch {
 		w.gap = gapUncompared
 	}

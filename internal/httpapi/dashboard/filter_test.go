@@ -3,6 +3,7 @@ package dashboard
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 )
@@ -82,6 +84,7 @@ func TestFieldConditions(t *testing.T) {
 		"total=12.5": "12.50", "total<=12.5": "12.50", "total<9": "-", "zip=7": "-", "zip=007": `"007"`, "zip>6": `"007"`,
 		"items.sku=b": `"b"`, "items[1].sku=b": `"b"`, "items.0.sku=b": "-", "sku=b": "-", "tags=y": `"y"`, "none=[]": "[]",
 		"status!=salt and pepper": `"paid"`, `status!="a or b=c"`: `"paid"`, "status!='=a||b'": `"paid"`, "status=/x||paid/": `"paid"`,
+		`status!="a, b & c"`: `"paid"`, "status!=YQ==": `"paid"`, "items[*].sku=a": `"a"`, `status!="2027-02-30"`: `"paid"`, `a.b={"c":null}`: `{"c":null}`,
 		"a.b.c=null": "null", "a.b": `{"c":null}`, "missing": "-", "missing!=1": "-",
 		"status=paid && total>10": `"paid"|12.50`, "status=paid && total>20": "-", "status=paid&&total>10": `"paid"|12.50`, `status!="a&&b"`: `"paid"`,
 	} {
@@ -89,10 +92,53 @@ func TestFieldConditions(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", field, got, want)
 		}
 	}
-	for _, field := range []string{"=x", "a!b", "a=/(/", `"status":"paid"`, "a=1 AND b=2", `a="x" or b>2`, "a=1 || b=2", "a=>1", "a<>1", "a===1", "a=~/x/"} {
+	for _, field := range []string{
+		"=x", "a!b", "a=/(/", `"status":"paid"`, "a=1 AND b=2", `a="x" or b>2`, "a=1 || b=2", "a=>1", "a<>1", "a===1", "a=~/x/",
+		"a=1 & b>2", "a=1, b>2", "a=1; b=2", "a=1 b=2", "a=1 | b", "a=1 and b", "a, b", "a & b", "a and b", "not a", "a=1 &&", "&& a=1", "a=1 &&& b=2",
+		"a=", `a="x`, `a="x" & b="y"`, "a=/x/ & b=/y/", "a=/x/, b=/y/", "a=/x/i", "a>/x/", "a~x", "a in (1,2)", "(a=1)", "a>1,000", "1<a<5",
+		"a=paid|open", "a=Par*", "a.*=1", "a>2027-02-30", "a>2027-1-5", "a>2027-01-05 25:00",
+	} {
 		if _, err := parseConditions(field); err == nil {
 			t.Errorf("%s is accepted", field)
 		}
+	}
+}
+
+func TestAbsentFieldsAndHeaders(t *testing.T) {
+	f, err := newFilter(&searchRequest{Key: "none", Header: "trace=x", Field: "a>1 && a<5 && b.c=2 && d"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := newAbsences(&f)
+	after := func(r *decodedRecord, want string) {
+		t.Helper()
+		a.add(t.Context(), r)
+		if got := strings.Join(a.names(), ", "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	after(withValue("no JSON"), "the header trace")
+	after(withValue(`{"b":{"c":1}}`), "the field a, the field d, the header trace")
+	last := withValue(`{"a":"x","d":null}`)
+	last.Headers = []kgo.RecordHeader{{Key: "trace"}}
+	after(last, "")
+}
+
+func TestHeadersAreShownOrCounted(t *testing.T) {
+	r := withValue("v")
+	for i := range 100 {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: fmt.Sprint("h", i)})
+	}
+	r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors.offset"})
+	f, err := newFilter(&searchRequest{Header: "h70"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := brief.record(t.Context(), r, &f); len(got.Headers) != 18 || got.MoreHeaders != 83 || got.Headers[16].Key.Text != "h70" {
+		t.Errorf("in a list: %+v", got)
+	}
+	if got := alone.record(t.Context(), r, &f); len(got.Headers) != 101 || got.MoreHeaders != 0 {
+		t.Errorf("alone: %d headers, and %d more", len(got.Headers), got.MoreHeaders)
 	}
 }
 
@@ -118,7 +164,7 @@ func FuzzFields(f *testing.F) {
 	f.Add(`[[],{},[[1]],"\ud800\u0041\u0022\\u0041",{"":{}}]`, "2.0<1e999999999")
 	f.Add(`{"a":[{"value":"BOI=","precision":4,"scale":2},{"long":"10:00:00"}]}`, "a>=12.5")
 	f.Fuzz(func(t *testing.T, document, field string) {
-		readable := readableJSON([]byte(document))
+		readable := userinput.ReadableJSON([]byte(document))
 		var before, after any
 		if readable != nil && json.Unmarshal([]byte(document), &before) == nil && (json.Unmarshal(readable, &after) != nil || !reflect.DeepEqual(before, after)) {
 			t.Fatalf("%s became %s", document, readable)

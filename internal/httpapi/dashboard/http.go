@@ -53,6 +53,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data("/api/dashboard/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all(false)) })
 	data("/api/dashboard/hour", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all(true)) })
 	data("/api/dashboard/permissions", d.permissions)
+	data("/api/dashboard/place", d.readPlace)
 	d.trafficRoutes(data)
 	data("/api/dashboard/letters", d.shared(func(r *http.Request) (string, question, error) {
 		opts := redrive.Options{Group: r.URL.Query().Get("group"), DeadLetterTopic: r.URL.Query().Get("topic")}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 )
 
@@ -20,6 +22,8 @@ type Record struct {
 	Key       *Text    `json:"key"`
 	Value     *Text    `json:"value"`
 	Headers   []Header `json:"headers,omitempty"`
+	// MoreHeaders counts those that Headers leaves out.
+	MoreHeaders int `json:"more_headers,omitempty"`
 }
 
 // Header of a record.
@@ -35,18 +39,22 @@ type Text struct {
 	Bytes int    `json:"bytes"` // of the whole
 	Cut   bool   `json:"cut,omitempty"`
 
-	Marks    []span `json:"marks,omitempty"`  // matches in Text, in UTF-16 code units as JavaScript counts
-	JSON     *Text  `json:"json,omitempty"`   // to be shown instead: decoded, or without spaces and escapes
-	Format   string `json:"format,omitempty"` // of its schema
-	SchemaID int    `json:"schema_id,omitempty"`
-	Message  string `json:"message,omitempty"` // of Protobuf
-	Error    string `json:"error,omitempty"`   // why it could not be decoded
+	Marks    []userinput.Span `json:"marks,omitempty"`  // matches in Text, in UTF-16 code units as JavaScript counts
+	JSON     *Text            `json:"json,omitempty"`   // to be shown instead: decoded, or without spaces and escapes
+	Format   string           `json:"format,omitempty"` // of its schema
+	SchemaID int              `json:"schema_id,omitempty"`
+	Message  string           `json:"message,omitempty"` // of Protobuf
+	Error    string           `json:"error,omitempty"`   // why it could not be decoded
 }
 
-// shownSize is how many bytes of a text, and of binary data, are shown.
-type shownSize struct{ text, binary int }
+// shownSize is how many bytes of a text and of binary data are shown, and how many headers.
+type shownSize struct{ text, binary, headers int }
 
-var brief = shownSize{maxShown, maxBinary}
+var (
+	brief  = shownSize{text: maxShown, binary: maxBinary, headers: 16}
+	listed = shownSize{text: 32 << 10, binary: 1 << 10, headers: 32}
+	alone  = shownSize{text: 1 << 20, binary: 64 << 10, headers: 10_000}
+)
 
 func (size shownSize) show(b []byte) *Text {
 	if b == nil {
@@ -71,7 +79,7 @@ func (size shownSize) show(b []byte) *Text {
 }
 
 // mark adds the matches, given in bytes of the whole, that begin in the text.
-func (t *Text) mark(found []span) {
+func (t *Text) mark(found []userinput.Span) {
 	position := func(offset int) int {
 		if t.Hex {
 			return min(2*offset, len(t.Text))
@@ -80,19 +88,19 @@ func (t *Text) mark(found []span) {
 	}
 	for _, s := range found {
 		if start, end := position(s[0]), position(s[1]); start < end {
-			t.Marks = append(t.Marks, span{start, end})
+			t.Marks = append(t.Marks, userinput.Span{start, end})
 		}
 	}
 }
 
-func (size shownSize) content(c *content, p *pattern, fields []condition) *Text {
+func (size shownSize) content(c *content, p *userinput.Pattern, fields []condition) *Text {
 	t := size.show(c.stored)
 	if t == nil {
 		return nil
 	}
-	t.mark(p.find(c.stored, maxMarks))
+	t.mark(p.Find(c.stored, maxMarks))
 	if t.JSON = size.show(c.json); t.JSON != nil {
-		t.JSON.mark(p.find(c.json, maxMarks))
+		t.JSON.mark(p.Find(c.json, maxMarks))
 		for _, field := range fields {
 			found, _ := field.find(c)
 			t.JSON.mark(found)
@@ -110,18 +118,34 @@ func (size shownSize) content(c *content, p *pattern, fields []condition) *Text 
 func (size shownSize) record(ctx context.Context, r *decodedRecord, f *filter) Record {
 	s := Record{
 		Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UnixMilli(),
-		Key:   size.content(r.content(ctx, schema.Key), f.key, nil),
-		Value: size.content(r.content(ctx, schema.Value), f.value, f.fields),
+		Key:   size.content(r.content(ctx, schema.Key), f.Key, nil),
+		Value: size.content(r.content(ctx, schema.Value), f.Value, f.fields),
 	}
-	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
-		shown := Header{*brief.show([]byte(h.Key)), brief.show(h.Value)}
-		if f.wantsHeader(h) {
-			shown.Key.mark([]span{{0, len(h.Key)}})
-			shown.Value.mark(f.header.find(h.Value, maxMarks))
-		}
-		s.Headers = append(s.Headers, shown)
-	}
+	s.Headers = size.headersOf(r.Record, f)
+	s.MoreHeaders = len(r.Headers) - len(s.Headers)
 	return s
+}
+
+// headersOf returns the first headers, and as many later ones that match the filter or describe a dead letter.
+func (size shownSize) headersOf(r *kgo.Record, f *filter) (all []Header) {
+	each := brief
+	if size == alone {
+		each = alone
+	}
+	for i, h := range r.Headers {
+		wanted, matched := f.matchedHeader(h)
+		needed := matched || strings.HasPrefix(h.Key, "__dlq.errors.")
+		if i >= size.headers && (!needed || len(all) >= 2*size.headers) {
+			continue
+		}
+		shown := Header{Key: *each.show([]byte(h.Key)), Value: each.show(h.Value)}
+		if matched {
+			shown.Key.mark([]userinput.Span{{0, len(h.Key)}})
+			shown.Value.mark(wanted.Value.Find(h.Value, maxMarks))
+		}
+		all = append(all, shown)
+	}
+	return all
 }
 
 func recordSize(r *kgo.Record) int {

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/base/dial"
-	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/httpapi/owner"
 	"github.com/raftsman/raftsman/internal/model/record"
 	"github.com/raftsman/raftsman/internal/schema"
@@ -36,7 +35,8 @@ const (
 type searchRequest struct {
 	Topic     string          `json:"topic"`
 	Partition *int32          `json:"partition"`
-	From      string          `json:"from"`     // as raftsman consume --offset
+	From      string          `json:"from"`     // as raftsman consume --offset; a time without an offset is in UTC
+	Exact     bool            `json:"exact"`    // only the record at the offset From of Partition
 	Next      map[int32]int64 `json:"next"`     // instead, from the end of an earlier search
 	TopicID   string          `json:"topic_id"` // from the same event as Next
 	Key       string          `json:"key"`
@@ -66,6 +66,9 @@ type SearchEvent struct {
 	Data     string   `json:"data,omitempty"`     // the next part of an exported file
 	Exported int      `json:"exported,omitempty"` // records
 	Warnings []string `json:"warnings,omitempty"` // why the result may lack something
+	Instants []string `json:"instants,omitempty"` // how the times in the conditions were read
+	Absent   []string `json:"absent,omitempty"`   // in the last event: the filter's fields and headers that no record had
+	Gone     string   `json:"gone,omitempty"`     // in the last event: why an exact search has no record
 }
 
 // search is one request's scan. It ends with the request, so closing the page stops it.
@@ -79,7 +82,9 @@ type search struct {
 	state   SearchEvent
 	send    func(SearchEvent) error
 	gaps    gaps
-	unsent  bool // the scan has passed matches that the viewer did not get
+	absent  absences
+	whyNone string // for an exact search
+	unsent  bool   // the scan has passed matches that the viewer did not get
 }
 
 func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
@@ -123,6 +128,10 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 	if !s.unsent && (err == nil || s.export == nil || s.export.part.Len() == 0) { // or a continuation would skip matches
 		s.state.Next, s.state.TopicID = s.scan.next, s.scan.topic.ID.String()
 	}
+	s.state.Absent = s.absent.names()
+	if s.state.End == "complete" && s.matches == 0 {
+		s.state.Gone = s.whyNone
+	}
 	_ = s.progress() // the viewer may have gone
 }
 
@@ -130,9 +139,14 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 	if s.filter, err = newFilter(&s.searchRequest); err != nil {
 		return badRequest{err}
 	}
-	from, err := clientutil.ParseWhere("from", cmp.Or(s.From, "start"), d.opts.Now())
+	s.absent = newAbsences(&s.filter)
+	s.state.Instants = s.filter.instants()
+	from, err := d.parseWhere("from", cmp.Or(s.From, "start"))
 	if err != nil {
-		return badRequest{err}
+		return err
+	}
+	if s.Exact && (s.Follow || s.Next != nil || s.Export != "" || s.Key+s.Value+s.Header+s.Field != "") {
+		return badRequest{errors.New("exact cannot be combined with a filter, follow, next or export")}
 	}
 	if s.Limit <= 0 || s.Limit > maxMatches {
 		s.Limit = maxMatches
@@ -149,6 +163,12 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	s.scan, err = d.kafka.openScan(ctx, &s.searchRequest, from)
+	if err != nil || !s.Exact {
+		return err
+	}
+	if s.whyNone, err = s.scan.narrowTo(s.Partition, from); err != nil {
+		s.scan.client.Close()
+	}
 	return err
 }
 
@@ -237,9 +257,9 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 		room -= s.matches
 	}
 	share, taken := max(room/max(len(s.scan.unread()), 1), 1), make(map[int32]int)
-	shown := shownSize{32 << 10, 1 << 10}
-	if s.Limit == 1 {
-		shown = shownSize{1 << 20, 64 << 10}
+	shown := listed
+	if s.Exact || s.Limit == 1 {
+		shown = alone
 	}
 	if s.schemas == nil {
 		s.schemas, _ = d.schemas(ctx)
@@ -259,6 +279,7 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 			found = append(found, shown.record(ctx, &decoded, &s.filter))
 		}
 		s.gaps.add(&decoded)
+		s.absent.add(ctx, &decoded) // after that, because it may decode what the filter did not need
 		s.state.Scanned++
 		s.state.Bytes += int64(len(r.Key) + len(r.Value))
 		return true

@@ -20,11 +20,10 @@ import (
 )
 
 const (
-	maxTail      = 50   // records
-	maxSearched  = 1000 // offsets of a partition, after which no further stretch is read
-	maxShown     = 2048 // bytes of a key or value
-	maxBinary    = 64   // bytes of one that is no text
-	maxHeaders   = 16
+	maxTail      = 50       // records
+	maxSearched  = 1000     // offsets of a partition, after which no further stretch is read
+	maxShown     = 2048     // bytes of a key or value
+	maxBinary    = 64       // bytes of one that is no text
 	maxTailBytes = 32 << 20 // read for one tail
 	maxUnpacked  = 8 << 20  // decompressed, that one tail holds at a time
 

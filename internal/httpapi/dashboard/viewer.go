@@ -48,6 +48,7 @@ var rules = map[string]rule{
 	"/api/dashboard/traffic":      {auth.Describe, auth.TopicType, "topic"},
 	"/api/dashboard/letters":      {auth.Read, auth.TopicType, "topic"},
 	"/api/dashboard/permissions":  {},
+	"/api/dashboard/place":        {},
 	"/api/dashboard/access":       {auth.Describe, auth.ClusterType, ""},
 	"/api/dashboard/settings":     {auth.DescribeConfigs, auth.TopicType, "topic"},
 }

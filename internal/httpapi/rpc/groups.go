@@ -176,19 +176,8 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	if err != nil {
 		return nil, err
 	}
-	ends, err := h.g.ends(ctx, msg.Topic, at, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
-	if err != nil {
+	if err := h.g.keepInRange(ctx, msg.Topic, at); err != nil {
 		return nil, err
-	}
-	for p, offset := range at {
-		if offset <= ends[p] {
-			continue
-		}
-		if end, ok := h.g.admin.confirmedEnd(ctx, msg.Topic, p); !ok {
-			return nil, refuse(connect.CodeUnavailable, "topic %s, partition %d: no leader can confirm where it ends; retry", msg.Topic, p)
-		} else if offset > end {
-			return nil, refuse(connect.CodeOutOfRange, "partition %d ends at %d: offset %d is beyond that", p, end, offset)
-		}
 	}
 	if !msg.ValidateOnly {
 		if err := h.reset(ctx, msg.Group, msg.Topic, at); err != nil {
@@ -196,6 +185,31 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 		}
 	}
 	return connect.NewResponse(&v1.ResetGroupResponse{Offsets: at}), nil
+}
+
+// keepInRange moves an offset outside its partition to the start or the end, as raftsman group reset does.
+func (g *Gateway) keepInRange(ctx context.Context, topic string, at map[int32]int64) error {
+	const level = v1.Isolation_ISOLATION_READ_UNCOMMITTED
+	starts, err := g.resolve(ctx, topic, slices.Collect(maps.Keys(at)), nil, level)
+	if err != nil {
+		return err
+	}
+	ends, err := g.ends(ctx, topic, at, level)
+	if err != nil {
+		return err
+	}
+	for p, offset := range at {
+		if offset <= ends[p] {
+			at[p] = max(offset, starts[p])
+			continue
+		}
+		end, ok := g.admin.confirmedEnd(ctx, topic, p)
+		if !ok {
+			return refuse(connect.CodeUnavailable, "topic %s, partition %d: no leader can confirm where it ends; retry", topic, p)
+		}
+		at[p] = min(offset, end)
+	}
+	return nil
 }
 
 // reset sets the start offsets of a share group, or commits for any other group.

@@ -10,9 +10,11 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/base/pace"
+	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -63,8 +65,8 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		}
 		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START, level)
 	case *v1.Position_Time:
-		if from.Time.CheckValid() != nil {
-			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
+		if err := checkTime(from.Time); err != nil {
+			return nil, err
 		}
 		if err := g.fillFrom(ctx, topic, wanted, g.after(from.Time.AsTime())); err != nil || !committedOnly(level) {
 			return wanted, err
@@ -78,6 +80,13 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		return wanted, g.ofGroup(ctx, topic, wanted, from.Group, level)
 	}
 	return nil, refuse(connect.CodeInvalidArgument, "the position is invalid")
+}
+
+func checkTime(t *timestamppb.Timestamp) error {
+	if err := cmp.Or(t.CheckValid(), units.CheckInstant(t.AsTime())); err != nil {
+		return refuse(connect.CodeInvalidArgument, "the time is invalid: %v", err)
+	}
+	return nil
 }
 
 func checkOffsets(at map[int32]int64) error {
@@ -220,8 +229,8 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 	}
 	var after kadm.ListedOffsets
 	if req.Msg.Time != nil {
-		if req.Msg.Time.CheckValid() != nil {
-			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
+		if err := checkTime(req.Msg.Time); err != nil {
+			return nil, err
 		}
 		if after, err = h.g.listed(ctx, topic, h.g.after(req.Msg.Time.AsTime())); err != nil {
 			return nil, err

@@ -58,8 +58,8 @@ func TestDeposedLeaderRefusesNoOffset(t *testing.T) {
 		}
 	})
 	reset := &v1.ResetGroupRequest{Group: "g", Topic: "t", To: &v1.ResetGroupRequest_Offset{Offset: 2}, ValidateOnly: true}
-	if _, err := dial(t, c.Member(follower).Node.HTTPAddr()).ResetGroup(t.Context(), connect.NewRequest(reset)); code(err) == connect.CodeOutOfRange {
-		t.Errorf("reset: %v", err)
+	if r, err := dial(t, c.Member(follower).Node.HTTPAddr()).ResetGroup(t.Context(), connect.NewRequest(reset)); err == nil && r.Msg.Offsets[0] != 2 {
+		t.Errorf("a stale end has moved the reset: %v", r.Msg)
 	}
 	both.Wait()
 }

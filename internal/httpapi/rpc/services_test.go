@@ -194,8 +194,9 @@ func groups(t *testing.T, c clients) {
 	if r, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Edge{Edge: v1.Edge_EDGE_START}})); err != nil || r.Msg.Offsets[0] != 0 {
 		t.Fatalf("%v, %v", r, err)
 	}
-	if _, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 5}})); code(err) != connect.CodeOutOfRange {
-		t.Errorf("reset behind the end: %v", err)
+	afterEnd := &v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 5}, ValidateOnly: true}
+	if r, err := c.ResetGroup(ctx, connect.NewRequest(afterEnd)); err != nil || r.Msg.Offsets[0] != 4 {
+		t.Errorf("reset after the end: %v, %v", r, err)
 	}
 	want(t, "after the reset", consume(t, c, &v1.ConsumeRequest{Topic: "work", Position: of(false), UntilEnd: true}), "1", "2", "3", "4")
 	if _, err := c.DeleteRecords(ctx, connect.NewRequest(&v1.DeleteRecordsRequest{Topic: "work", Before: map[int32]int64{0: 2}})); err != nil {

@@ -150,3 +150,22 @@ func TestDashboardProducesWithSchema(t *testing.T) {
 		}
 	}
 }
+
+func TestDashboardShowsNoOtherRecord(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 1, nil)
+	r := c.transacting(t, "t")
+	p := r.producer()
+	r.begin(p, "aborted")
+	r.end(p, kgo.TryAbort)
+	r.begin(p, "committed")
+	r.end(p, kgo.TryCommit)
+	testwait.True(t, "the markers", func() bool { return r.unstable() == 0 })
+	for offset, why := range []string{"aborted transaction", "marker", "", "marker", "There is no record"} {
+		found, end := searchConsole(t, c, fmt.Sprintf(`{"topic":"t","partition":0,"from":"%d","exact":true}`, offset))
+		exists := why == ""
+		if exists != (len(found) == 1) || exists != (end.Gone == "") || !strings.Contains(end.Gone, why) || exists && found[0].Offset != int64(offset) {
+			t.Errorf("offset %d: %+v, %+v", offset, found, end)
+		}
+	}
+}

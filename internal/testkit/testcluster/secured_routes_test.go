@@ -138,6 +138,7 @@ var routeCases = []webCase{
 	{route: "GET /api/dashboard/hour", needs: describeCluster},
 	{route: "GET /api/dashboard/node-traffic", needs: describeCluster},
 	{route: "GET /api/dashboard/rates"},
+	{route: "GET /api/dashboard/place", path: "/api/dashboard/place?from=offset&at=1"},
 	{route: "GET /api/dashboard/permissions", path: "/api/dashboard/permissions?kind=topic&name=$TOPIC"},
 	{route: "GET /api/dashboard/traffic", path: "/api/dashboard/traffic?topic=$TOPIC", needs: allOf(onTopic(opDescribe))},
 	{route: "GET /api/dashboard/letters", path: "/api/dashboard/letters?topic=$TOPIC&group=$GROUP", needs: allOf(onTopic(opRead), onGroup(opDescribe))},

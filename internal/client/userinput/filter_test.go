@@ -1,4 +1,4 @@
-package clientutil
+package userinput
 
 import (
 	"testing"
