@@ -1,6 +1,7 @@
 import { h, bytes, plural, put, text } from "./dom.js";
 import { ask, field, select } from "./forms.js";
-import { searchEvents } from "./search-stream.js";
+import { facts } from "./parts.js";
+import { absenceNotes, searchEvents } from "./search-stream.js";
 
 /** @type {Record<string, {title: string, extension: string, hint: string}>} */
 const formats = {
@@ -12,19 +13,29 @@ const formats = {
 // The browser collects the file, so that it is saved only when it is complete.
 const maxBytes = 2 ** 30;
 
-/**
- * The button that saves all matches of a search. It changes nothing, so a read-only console has it too.
- * @param {{topic: string}} request
- */
-export const exportButton = (request) => h("button", { type: "button", "data-action": "Export", onclick: () => askExport(request) }, "Export");
+/** @typedef {{topic: string, partition: ?number, key?: string, value?: string, field?: string, header?: string, read_committed: boolean}} Search */
 
-/** @param {{topic: string}} request */
-function askExport(request) {
+/**
+ * @param {Search} s
+ * @param {string} start
+ */
+const selection = (s, start) => facts([
+  ["Partition", String(s.partition ?? "all")], ["From", start], s.key && ["Key contains", s.key], s.value && ["Value contains", s.value],
+  s.field && ["Field of the value", s.field], s.header && ["Header", s.header], !s.read_committed && ["Isolation level", "uncommitted"],
+]);
+
+/**
+ * Opens the dialog that saves all matches of a search.
+ * @param {Search} request
+ * @param {string} start says where the search begins
+ */
+export function askExport(request, start) {
   const format = select("format", Object.entries(formats).map(([name, f]) => [name, f.title]));
   const hint = h("span", {}, formats.jsonl.hint), status = h("p", { role: "status" }), notes = h("div", { class: "notes" }), closed = new AbortController();
   format.addEventListener("change", () => text(hint, formats[format.value].hint));
   const { dialog } = ask(`Export records of ${request.topic}`, "Export", [
-    h("p", {}, "The file gets every record that matches the current search, including those that the page does not list."), field("Format", format, hint), status, notes,
+    h("p", {}, "The file gets every record that this search selects, including those that the page does not list."), selection(request, start),
+    field("Format", format, hint), status, notes,
   ], async () => {
     const name = `${request.topic}.${formats[format.value].extension}`, ended = new AbortController();
     let file = new Blob(), summary = "", partial = false;
@@ -36,7 +47,8 @@ function askExport(request) {
         partial = Boolean(e.partial);
         summary = `${plural(e.exported ?? 0, "record")}, ${bytes(file.size)}`;
         text(status, `${Math.floor(100 * e.done / (e.total || 1))} % searched: ${summary}`);
-        put(notes, String(e.warnings), () => e.warnings?.map((w) => h("p", { class: "note" }, w)));
+        const lines = [...(e.instants ?? []), ...absenceNotes(e.absent), ...(e.warnings ?? [])];
+        put(notes, String(lines), () => lines.map((line) => h("p", { class: "note" }, line)));
       }
       await file.slice(-1).arrayBuffer(); // fails if the browser had no room for the file
     } catch (err) {

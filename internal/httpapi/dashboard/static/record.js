@@ -1,4 +1,4 @@
-import { h, badge, bytes, codePoint, count, href, link, time } from "./dom.js";
+import { h, badge, bytes, codePoint, count, href, link, plural, time } from "./dom.js";
 
 /**
  * A key, a value or a part of a header: see Text in record.go.
@@ -8,17 +8,20 @@ import { h, badge, bytes, codePoint, count, href, link, time } from "./dom.js";
 
 export const recordHeadings = () => h("div", { class: "record-headings" }, ["Partition / offset", "Time", "Key", "Value and headers", "Schema and size"].map((title) => h("span", {}, title)));
 
-// isolation keeps the page's level in a link, or the link of an aborted record would show the next one.
+// isolation keeps the page's level in a link, or the link of an aborted record would not show it.
 const isolation = () => (/[?&]isolation=read_uncommitted\b/.test(location.href) ? { isolation: "read_uncommitted" } : {});
 
-// record shows one record: as text, folded JSON or hex, whatever is in it.
-export function record(topic, r) {
+// record shows one record: as text, folded JSON or hex, whatever is in it. alone says that the page is the record's own.
+export function record(topic, r, alone = false) {
+  const address = href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1, time: r.time, ...isolation() });
+  const more = r.more_headers && "and " + plural(r.more_headers, "more header");
   return h("li", { "data-key": r.partition + "/" + r.offset, "data-time": r.time },
-    link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1, ...isolation() }), r.partition + " / " + count(r.offset)),
+    link(address, r.partition + " / " + count(r.offset)),
     h("time", {}, time(r.time)),
     h("p", { class: "record-key" }, key(r.key)),
     h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, "no value: a tombstone"),
-      r.headers && h("p", { class: "headers" }, r.headers.map((x) => h("span", {}, inline(x.key), "=", x.value ? inline(x.value) : "null"))),
+      r.headers && h("p", { class: "headers" }, r.headers.map((x) => h("span", {}, inline(x.key), "=", x.value ? inline(x.value) : "null")),
+        more && (alone ? more + ", which an export has" : link(address, more))),
       ["key", "value"].map((part) => r[part]?.error && h("p", { class: "note" }, "The " + part + " can't be decoded: " + r[part].error))),
     h("p", { class: "size" }, r.value?.format && [badge("plain", r.value.format + (r.value.schema_id ? " #" + r.value.schema_id : "")), " "], r.value && bytes(r.value.bytes)));
 }

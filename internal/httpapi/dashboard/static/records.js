@@ -1,51 +1,103 @@
-import { h, put, badge, bytes, count, href, plural, span } from "./dom.js";
+import { h, put, badge, bytes, count, href, plural, span, text } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { asOf, cutNote } from "./parts.js";
-import { field, go, heading, input, place, select, valuesOf, where } from "./forms.js";
+import { field, go, heading, input, select, valuesOf } from "./forms.js";
 import { needs } from "./permissions.js";
 import { produceAction } from "./topic-forms.js";
 import { topicLink } from "./topics.js";
 import { record, recordHeadings } from "./record.js";
-import { exportButton } from "./export.js";
-import { searchEvents } from "./search-stream.js";
+import { oneRecord } from "./record-page.js";
+import { askExport } from "./export.js";
+import { kept } from "./kept.js";
+import { placeFields } from "./place.js";
+import { absenceNotes, searchEvents } from "./search-stream.js";
 
 const starts = [["latest", "the latest"], ["start", "the beginning"], ["offset", "an offset"], ["time", "a time"], ["end", "now on"]];
 const maxKept = 1000; // records on the page
 
 // records browses, searches and follows a topic. The address holds all that was asked for.
 export function records(main, query) {
-  const q = Object.fromEntries(query), topic = q.topic || "", partitions = store.get("topic/" + topic)?.partitions || 0;
-  const filtered = Boolean(q.key || q.value || q.field || q.header), hint = "text, or /regexp/";
+  const q = Object.fromEntries(query), topic = q.topic || "";
+  const filtered = Boolean(q.key || q.value || q.field || q.header);
   if (!starts.some(([name]) => name === q.from) || q.from === "latest") q.from = filtered ? "start" : "latest";
-  const key = input("key", { value: q.key, placeholder: hint });
-  const form = h("form", { class: "search", role: "search", onsubmit: (e) => {
+  const { form, place, exportButton } = searchForm(topic, q);
+  let results;
+  if (q.one) results = oneRecord(topic, q);
+  else if (q.from === "latest") results = latest(topic, q);
+  else results = kept(() => search(topic, q, pinned(place, q, form)));
+  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && needs("read", "topic", topic, exportButton), produceAction(topic)),
+    h("section", { class: "card" }, form), results.card);
+  addEventListener("pagehide", results.end);
+  return {
+    title: "Records of " + topic, search: form.elements.key, update() {}, tick: results.tick,
+    end() {
+      results.end();
+      removeEventListener("pagehide", results.end);
+    },
+  };
+}
+
+// searchForm leads to the address of what it says. So does Export, which then saves that search.
+function searchForm(topic, q) {
+  const partitions = store.get("topic/" + topic)?.partitions || 0, hint = "text, or /regexp/";
+  const place = placeFields("From", starts, q), problem = h("p", { class: "problem", role: "alert" });
+  const addressOf = (values) => href("records", Object.entries({ topic, ...values }).filter(([, v]) => v));
+  const withValues = (use) => async (e) => {
     e.preventDefault();
-    go(href("records", Object.entries({ topic, ...valuesOf(form) }).filter(([, v]) => v)));
-  } },
-  h("div", { class: "columns" }, field("Key contains", key), field("Value contains", input("value", { value: q.value, placeholder: hint })),
-    field("Field of the value", input("field", { value: q.field, placeholder: "customer.city=Paris && total>100" })), field("Header", input("header", { value: q.header, placeholder: "name=text" }))),
-  field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
-  place("From", starts, q), field("Isolation level", select("isolation", [["", "committed"], ["read_uncommitted", "uncommitted"]], q.isolation === "read_uncommitted" ? q.isolation : "")),
-  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
-  h("button", { type: "submit", class: "primary" }, "Search"));
-  const parts = { status: h("div", { class: "bar status" }), note: h("div", { class: "notes" }), list: h("ol", { class: "records" }) };
-  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && needs("read", "topic", topic, exportButton(request(topic, q))), produceAction(topic)),
-    h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, recordHeadings(), parts.list));
-  return { title: "Records of " + topic, search: key, update() {}, ...(q.from === "latest" ? latest : search)(topic, q, parts) };
+    text(problem, "");
+    const values = valuesOf(form), start = await place.read().catch(() => null); // its field shows the problem
+    const wanted = form.isConnected && !document.querySelector("dialog[open]"); // not after leaving, or a second time
+    if (start && wanted) use({ ...values, at: start.at }, start);
+  };
+  const form = h("form", { class: "search", role: "search", onsubmit: withValues((values) => go(addressOf(values))) },
+    h("div", { class: "columns" }, field("Key contains", input("key", { value: q.key, placeholder: hint })), field("Value contains", input("value", { value: q.value, placeholder: hint })),
+      field("Field of the value", input("field", { value: q.field, placeholder: "customer.city=Paris && total>100" })), field("Header", input("header", { value: q.header, placeholder: "name=text" }))),
+    field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
+    place.elements, field("Isolation level", select("isolation", [["", "committed"], ["read_uncommitted", "uncommitted"]], q.isolation === "read_uncommitted" ? q.isolation : "")),
+    h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
+    h("button", { type: "submit", class: "primary" }, "Search"), problem);
+  const searched = addressOf({ ...valuesOf(form), at: "" });
+  // An export changes nothing, so a read-only console has it too.
+  const exportButton = h("button", { type: "button", "data-action": "Export", onclick: withValues((values, start) => {
+    if (values.from === "end") return text(problem, "An export has only records that exist. Under From, choose where it begins.");
+    const unchanged = addressOf({ ...values, at: "" }) === searched && (values.at ?? null) === new URLSearchParams(location.search).get("at");
+    if (!unchanged) go(addressOf(values));
+    askExport(request(topic, values, start), start.words ?? "the beginning");
+  }) }, "Export");
+  return { form, place, exportButton };
+}
+
+// pinned reads the start that the address gives, and replaces a time in it by the instant that it stands for.
+async function pinned(place, q, form) {
+  const start = await place.read();
+  if (start.at && start.at !== q.at && form.isConnected) {
+    const query = new URLSearchParams(location.search);
+    query.set("at", start.at);
+    history.replaceState(history.state, "", href("records", query));
+    place.pin(q.at, start);
+  }
+  return start;
 }
 
 /**
  * Turns the page's query into a search.
  * @param {string} topic
  * @param {Record<string, string>} q
+ * @param {import("./place.js").Place} start
  */
-const request = (topic, q) => ({
-  topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "start" : where({ at: "", ...q }),
+const request = (topic, q, start) => ({
+  topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "start" : start.where,
   key: q.key, value: q.value, field: q.field, header: q.header, read_committed: q.isolation !== "read_uncommitted",
 });
 
+function resultCard() {
+  const status = h("div", { class: "bar status" }), note = h("div", { class: "notes" }), list = h("ol", { class: "records" });
+  return { status, note, list, card: h("section", { class: "card" }, status, note, recordHeadings(), list) };
+}
+
 // latest shows the last 50 records, and keeps them current.
-function latest(topic, q, { status, note, list }) {
+function latest(topic, q) {
+  const { card, status, note, list } = resultCard();
   const age = h("span"), lines = new Map();
   const pause = h("button", { type: "button", class: "quiet", "aria-pressed": "false", onclick: () => {
     poll.paused = !poll.paused;
@@ -72,36 +124,43 @@ function latest(topic, q, { status, note, list }) {
     list.classList.toggle("stale", p.stale);
     show();
   });
-  return { tick: show, end: () => poll.end() };
+  return { card, tick: show, end: () => poll.end() };
 }
 
 const endings = { complete: "The search is complete.", limit: "There may be more.", bytes: "A search reads at most 4 GiB at a time.", stopped: "Stopped." };
 
 // ending calls a search complete only if it has checked every record of the topic.
-function ending(end, partial, q) {
+function ending(end, partial, q, start) {
   if (end !== "complete") return endings[end];
   if (partial) return "Some records could not be searched, so matches may be missing.";
   if (q.from === "start" && !q.partition) return endings.complete;
-  return "Searched " + (q.partition ? "partition " + q.partition + " " : "") + "from the " + (q.from === "start" ? "beginning" : "given " + q.from) + " to the end.";
+  return "Searched " + (q.partition ? "partition " + q.partition + " " : "") + "from " + (start.words ?? "the beginning") + " to the end.";
 }
 
 // search has the node read the topic. Leaving the page ends the request, and so the reading.
-function search(topic, q, { status, note, list }) {
+function search(topic, q, pendingStart) {
+  const { card, status, note, list } = resultCard();
   const follow = Boolean(q.follow) || q.from === "end";
   const bar = h("progress", { "aria-label": "Searched" }), said = h("span", { role: "status" });
   const button = h("button", { type: "button", onclick: () => (running ? running.abort() : run()) });
   status.append(bar, said, h("span", { class: "grow" }), button);
   let running = null, next = null, found = 0, scanned = 0, read = 0;
   let topicID = "", partial = false, warnings = []; // of the requests that this one continues
+  let start = null, absent = null; // the fields and headers that no request has seen
+
+  function progress(e) {
+    if (!e.end) return e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …";
+    return [...absenceNotes(absent ?? []), ending(e.end, partial || e.partial, q, start) ?? ""].join(" ");
+  }
 
   function tell(e) {
     bar.max = e.total || 1;
     bar.value = e.end === "complete" ? bar.max : e.done || 0;
     status.dataset.end = e.end === "complete" && (partial || e.partial) ? "partial" : e.end || "";
-    said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + (ending(e.end, partial || e.partial, q) || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
+    said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + progress(e);
     button.textContent = e.end ? (next ? "Continue" : "Search again") : "Stop";
     button.hidden = e.end === "complete";
-    const notes = [...warnings, ...(e.warnings || []), found > maxKept && "The page lists only the last " + count(maxKept) + " matches."];
+    const notes = [...(e.instants || []), ...warnings, ...(e.warnings || []), found > maxKept && "The page lists only the last " + count(maxKept) + " matches."];
     put(note, String([e.error, notes]), () => [e.error && h("p", { class: "problem", role: "alert" }, e.error), notes.map(cutNote)]);
   }
 
@@ -120,11 +179,13 @@ function search(topic, q, { status, note, list }) {
       list.replaceChildren();
       found = scanned = read = 0;
       [partial, warnings] = [false, []];
+      absent = null;
     }
     let state = { scanned: 0, bytes: 0 };
     tell(state);
     try {
-      for await (const e of searchEvents({ ...request(topic, q), next, topic_id: next && topicID, follow, limit: q.one && !next ? 1 : 0 }, mine.signal)) {
+      start = await pendingStart;
+      for await (const e of searchEvents({ ...request(topic, q, start), next, topic_id: next && topicID, follow }, mine.signal)) {
         if (e.record) add(e.record);
         else tell((state = e));
       }
@@ -132,6 +193,7 @@ function search(topic, q, { status, note, list }) {
       state = { ...state, ...(mine.signal.aborted ? { end: "stopped" } : { end: "failed", error: err.message }) };
     }
     [running, next] = [null, state.next || null];
+    if (state.scanned) absent = (state.absent || []).filter((what) => absent?.includes(what) ?? true);
     tell(state);
     scanned += state.scanned;
     read += state.bytes;
@@ -139,7 +201,5 @@ function search(topic, q, { status, note, list }) {
     if (state.partial) [partial, warnings] = [true, [...warnings, ...state.warnings.map((w) => "Before match " + count(found + 1) + ": " + w)]];
   }
   run();
-  const end = () => running?.abort();
-  addEventListener("pagehide", end);
-  return { end() { end(); removeEventListener("pagehide", end); } };
+  return { card, end: () => running?.abort() };
 }

@@ -2,8 +2,8 @@ import { send } from "./forms.js";
 
 /**
  * A line of a search's response: see SearchEvent in search.go.
- * @typedef {{record?: object, scanned: number, done: number, total: number, end?: string, error?: string,
- *   data?: string, exported?: number, partial?: boolean, warnings?: string[]}} SearchEvent
+ * @typedef {{record?: {time: number}, scanned: number, done: number, total: number, end?: string, error?: string,
+ *   data?: string, exported?: number, partial?: boolean, warnings?: string[], instants?: string[], absent?: string[], gone?: string}} SearchEvent
  */
 
 /**
@@ -27,3 +27,9 @@ export async function* searchEvents(request, signal) {
   }
   throw new Error("The connection to the node broke.");
 }
+
+/**
+ * Says which of a filter's fields and headers no record had.
+ * @param {string[]} [absent]
+ */
+export const absenceNotes = (absent = []) => absent.map((what) => `No record that was read has ${what}. Check its spelling.`);
