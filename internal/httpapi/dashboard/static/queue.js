@@ -4,7 +4,8 @@ import { Table } from "./table.js";
 import { go } from "./forms.js";
 import { nodeLink } from "./parts.js";
 import { deadLetters, droppedJobs } from "./dead-letters.js";
-import { groupHeading, membersTable, partitionColumn, partitionName, stateBadge } from "./groups.js";
+import { groupHeading } from "./group-forms.js";
+import { membersTable, partitionColumn, partitionName, stateBadge } from "./groups.js";
 import { progressCards } from "./progress.js";
 import { settingsCard } from "./settings.js";
 
