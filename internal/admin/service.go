@@ -269,6 +269,6 @@ func (o *Service) Overview() dashboard.Look {
 	assess := func(r *health.Reader) health.Report { return health.Assess(*o.input(s, r)) }
 	return dashboard.Look{
 		Name: o.Cluster, ID: o.ID.ClusterID, Etcd: o.Endpoints(), EtcdThere: o.Store.Connected(), Winner: o.Broker.ControllerID(),
-		Health: assess(nil), HealthFor: assess, Snapshot: s,
+		Health: assess(nil), HealthFor: assess, Conditions: o.Monitor.Conditions(), Snapshot: s,
 	}
 }

@@ -63,7 +63,7 @@ func TestConsoleQueue(t *testing.T) {
 	if out := command(t, "", harness.Binary(t, "raftsman"), "group", "redrive", "q+1", "-o", "json", "--brokers", c.Kafka[0]); !strings.Contains(string(out), `"redriven": 2`) {
 		t.Errorf("the preview has redriven the job:\n%s", out)
 	}
-	b.click("dialog[open] [type=submit]")
+	b.confirm()
 	b.sees("dialog[open] .preview", "Gave back 2 jobs.")
 	b.press(escape)
 	b.sees("[data-fact='Dead letters']", "0")

@@ -121,7 +121,7 @@ func resetsAndDeletes(s *site, b *browser, home string) {
 	b.sees("main", "payments/1")
 	b.act("Reset offsets", "partitions", "payments/1", "from", "start")
 	b.sees("dialog[open] .preview", "repeats")
-	b.press(enter)
+	b.confirm()
 	b.until("only partition 1 to lag", `String([...document.querySelectorAll("[data-title=Lag]")].map((td) => td.dataset.value > 0)) === "false,true"`, 20*time.Second)
 	b.act("Delete group")
 	b.sees("h1", "Consumer groups")
@@ -165,7 +165,7 @@ func sparesRecreatedTopic(s *site, b *browser, home string) {
 func browsesOneTopic(s *site, b *browser, home string) {
 	b.logIn(s.adminProfile().User, s.adminProfile().Password)
 	b.open(home + "/ui/access")
-	b.act("Create user", "user", "reader", "password", viewerPassword)
+	b.act("Create user", "user", "reader", "password", viewerPassword, "password_again", viewerPassword)
 	b.sees("main", "reader")
 	s.admin("acl", "create", "--allow", "User:reader", "--topic", "copies", "--operation", "read")
 	// The browser caches a password in an address as it caches one from its prompt.

@@ -49,7 +49,7 @@ func TestConsole(t *testing.T) {
 	if !strings.Contains(s.admin("group", "list", "-o", "json"), `"lag": 0`) {
 		t.Error("the preview has changed offsets")
 	}
-	b.press(enter)
+	b.confirm()
 	b.sees("[data-fact=Lag]", "1,000,002")
 
 	findsAvroRecords(s, b, home, registry)
@@ -119,7 +119,7 @@ func searches(b *browser, home string) {
 func managesAccess(b *browser, home string) {
 	b.open(home + "/ui/access")
 	for _, user := range []string{"viewer", "leaver"} {
-		b.act("Create user", "user", user, "password", viewerPassword)
+		b.act("Create user", "user", user, "password", viewerPassword, "password_again", viewerPassword)
 		b.sees("main", user)
 		b.act("Create ACL", "principal", user, "operation", "describe", "resource_type", "cluster")
 		b.sees("main", "User:"+user)
@@ -167,17 +167,30 @@ func (b *browser) sees(selector, text string) {
 	b.until(text, fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text), 20*time.Second)
 }
 
-// act opens an action's dialog by keyboard, fills in pairs of a field and its value, and submits it.
+// act is fill and then confirm.
 func (b *browser) act(name string, fields ...string) {
+	b.t.Helper()
+	b.fill(name, fields...)
+	b.confirm()
+}
+
+// fill opens an action's dialog by keyboard, and fills in pairs of a field and its value.
+func (b *browser) fill(name string, fields ...string) {
 	b.t.Helper()
 	button := fmt.Sprintf(`[...document.querySelectorAll("button[data-action]")].find((e) => (e.ariaLabel || e.textContent).startsWith(%q))`, name)
 	b.until(name, button+` && !document.querySelector("dialog[open]")`, 20*time.Second)
 	eval[any](b, button+".focus()")
 	b.press(enter)
-	b.until("the dialog", `document.querySelector("dialog[open] form")`, 20*time.Second)
+	b.until("the dialog", `document.querySelector("dialog[open] form:not([aria-busy])")`, 20*time.Second)
 	for i := 0; i < len(fields); i += 2 {
 		eval[any](b, fmt.Sprintf(`Object.assign(document.querySelector("dialog[open] [name=%s]"), {value: %q}).dispatchEvent(new Event("change"))`, fields[i], fields[i+1]))
 	}
+}
+
+// confirm presses the dialog's button, once that accepts it.
+func (b *browser) confirm() {
+	b.t.Helper()
+	b.until("the dialog's button", `document.querySelector("dialog[open] [type=submit]:not([aria-disabled])")`, 20*time.Second)
 	eval[any](b, `document.querySelector("dialog[open] [type=submit]").focus()`)
 	b.press(enter)
 }

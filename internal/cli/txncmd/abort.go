@@ -130,16 +130,16 @@ func abortID(ctx context.Context, client *kgo.Client, id string) (aborted, error
 }
 
 // findOrphan returns a producer's open transactions in a topic, and fails if anything else may still end them.
-func findOrphan(ctx context.Context, client *kgo.Client, topic string, producer int64) ([]openTransaction, error) {
+func findOrphan(ctx context.Context, client *kgo.Client, topic string, producer int64) ([]clientutil.OpenTransaction, error) {
 	open, err := openIn(ctx, client, topic)
 	if err != nil {
 		return nil, err
 	}
-	open = slices.DeleteFunc(open, func(o openTransaction) bool { return o.Producer != producer })
-	if slices.ContainsFunc(open, func(o openTransaction) bool { return o.Mirrored }) {
+	open = slices.DeleteFunc(open, func(o clientutil.OpenTransaction) bool { return o.Producer != producer })
+	if slices.ContainsFunc(open, func(o clientutil.OpenTransaction) bool { return o.Mirrored }) {
 		return nil, exitcode.With(exitcode.Refused, fmt.Errorf("topic %q is mirrored, so the transaction ends when its marker is copied: check raftsman mirror status, or abort it at the source", topic))
 	}
-	if i := slices.IndexFunc(open, func(o openTransaction) bool { return o.ID != nil }); i >= 0 {
+	if i := slices.IndexFunc(open, func(o clientutil.OpenTransaction) bool { return o.ID != nil }); i >= 0 {
 		return nil, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction belongs to the id %q, and could still commit elsewhere: abort it by that id", *open[i].ID))
 	}
 	return open, nil

@@ -3,9 +3,7 @@ package txncmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -62,53 +60,15 @@ func listTable(w io.Writer, all []clientutil.Transaction) {
 	}
 }
 
-// openTransaction is one as a partition knows it.
-type openTransaction struct {
-	Partition   int32 `json:"partition"`
-	FirstOffset int64 `json:"first_offset"`
-	Producer    int64 `json:"producer"`
-	Epoch       int16 `json:"epoch"`
-	// ID is null if no coordinator has a transaction of the producer with this partition.
-	ID *string `json:"id"`
-	// Mirrored says that the transaction is one of a mirror's source.
-	Mirrored bool `json:"mirrored,omitempty"`
-}
-
-func openIn(ctx context.Context, client *kgo.Client, topic string) ([]openTransaction, error) {
-	adm := kadm.NewClient(client)
-	t, err := cmdutil.TopicMetadata(ctx, adm, topic)
+func openIn(ctx context.Context, client *kgo.Client, topic string) ([]clientutil.OpenTransaction, error) {
+	t, err := cmdutil.TopicMetadata(ctx, kadm.NewClient(client), topic)
 	if err != nil {
 		return nil, err
 	}
-	described, err := adm.DescribeProducers(ctx, kadm.TopicDetails{topic: t}.TopicsSet())
-	err = clientutil.FirstShardError(err)
-	described.EachPartition(func(p kadm.DescribedProducersPartition) { err = cmp.Or(err, p.Err) })
-	if err != nil {
-		return nil, fmt.Errorf("describe the producers of topic %q: %w", topic, err)
-	}
-	all, producers := []openTransaction{}, []int64(nil)
-	for _, p := range described.SortedProducers() {
-		if p.CurrentTxnStartOffset >= 0 {
-			mirrored := clientutil.Mirrored(described[topic].Partitions[p.Partition])
-			all = append(all, openTransaction{Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, Producer: p.ProducerID, Epoch: p.ProducerEpoch, Mirrored: mirrored})
-			producers = append(producers, p.ProducerID)
-		}
-	}
-	if len(all) == 0 {
-		return all, nil
-	}
-	known, err := clientutil.ListTransactions(ctx, client, producers, true)
-	for i, o := range all {
-		if at := slices.IndexFunc(known, func(t clientutil.Transaction) bool {
-			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)
-		}); at >= 0 && !o.Mirrored {
-			all[i].ID = &known[at].ID
-		}
-	}
-	return all, err
+	return clientutil.OpenTransactions(ctx, client, topic, t.Partitions.Numbers())
 }
 
-func openTable(w io.Writer, all []openTransaction) {
+func openTable(w io.Writer, all []clientutil.OpenTransaction) {
 	output.Heading(w, "PARTITION", "FIRST OFFSET", "PRODUCER", output.Minor("EPOCH"), "ID")
 	for _, o := range all {
 		if o.Mirrored {

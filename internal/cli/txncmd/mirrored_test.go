@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
@@ -23,7 +24,7 @@ func TestMirroredTransaction(t *testing.T) {
 	if err := errors.Join(err, err2, producer.BeginTransaction(), producer.ProduceSync(ctx, &kgo.Record{Topic: "a"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
-	var open []openTransaction
+	var open []clientutil.OpenTransaction
 	testwait.True(t, "the copied transaction", func() bool {
 		open, _ = openIn(kadm.WithAuthorizedOps(ctx), client, "a")
 		return len(open) == 1

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/base/units"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -85,6 +86,26 @@ func (c *QuotaChange) Set(name, value string) (err error) {
 
 // Empty reports whether no limit would change.
 func (c *QuotaChange) Empty() bool { return len(c.entry.Ops) == 0 }
+
+// Current returns the limits that the entity has before the change.
+func (c *QuotaChange) Current(ctx context.Context, adm *kadm.Client) (auth.Limits, error) {
+	var match []kadm.DescribeClientQuotaComponent
+	for _, part := range c.entry.Entity {
+		component := kadm.DescribeClientQuotaComponent{Type: part.Type, MatchName: part.Name, MatchType: kmsg.QuotasMatchTypeExact}
+		if part.Name == nil {
+			component.MatchType = kmsg.QuotasMatchTypeDefault
+		}
+		match = append(match, component)
+	}
+	described, err := adm.DescribeClientQuotas(ctx, true, match)
+	limits := make(auth.Limits)
+	for _, d := range described {
+		for _, v := range d.Values {
+			limits[v.Key] = v.Value
+		}
+	}
+	return limits, err
+}
 
 // Apply sends the change.
 func (c *QuotaChange) Apply(ctx context.Context, adm *kadm.Client) error {

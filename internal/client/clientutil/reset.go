@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // Reset moves a group's offset in one partition.
@@ -42,6 +44,25 @@ func PlanReset(committed kadm.OffsetResponses, limits Limits, to Where, chosen m
 		}
 	}
 	return resets, nil
+}
+
+// ResetEffect counts offsets. A share group's reset can have both effects, because its jobs finish out of order.
+type ResetEffect struct {
+	Repeats int64 `json:"repeats"` // that are done, and are delivered again
+	Skips   int64 `json:"skips"`   // that are not done, and never will be
+}
+
+// EffectOf returns nil if the group has no offset in the partition. A share group's offset is that of ShareProgress.
+func (g Group) EffectOf(r Reset, committed kadm.Offset) *ResetEffect {
+	if r.From == nil {
+		return nil
+	}
+	done := share.Below(*r.From).Ranges()
+	if g.Type == Share && committed.Metadata != "" {
+		done = share.Finished(committed.Metadata).Ranges()
+	}
+	before := share.Below(r.To).Ranges()
+	return &ResetEffect{Repeats: done.Without(before).Count(), Skips: before.Without(done).Count()}
 }
 
 // CheckReset returns the refusal that CommitReset would meet in a group without members. It changes nothing.

@@ -110,6 +110,52 @@ func ListTransactions(ctx context.Context, client *kgo.Client, producers []int64
 	return all, nil
 }
 
+// OpenTransaction is a transaction as a partition knows it.
+type OpenTransaction struct {
+	Partition   int32 `json:"partition"`
+	FirstOffset int64 `json:"first_offset"`
+	Producer    int64 `json:"producer"`
+	Epoch       int16 `json:"epoch"`
+	// ID is null if no coordinator has a transaction of the producer with this partition.
+	ID *string `json:"id"`
+	// Mirrored says that the transaction is one of a mirror's source.
+	Mirrored bool `json:"mirrored,omitempty"`
+}
+
+// OpenTransactions asks the leaders of some partitions, and then the coordinators for the ids.
+func OpenTransactions(ctx context.Context, client *kgo.Client, topic string, partitions []int32) ([]OpenTransaction, error) {
+	var chosen kadm.TopicsSet
+	chosen.Add(topic, partitions...)
+	described, err := kadm.NewClient(client).DescribeProducers(ctx, chosen)
+	err = FirstShardError(err)
+	described.EachPartition(func(p kadm.DescribedProducersPartition) { err = cmp.Or(err, p.Err) })
+	if err != nil {
+		return nil, fmt.Errorf("describe the producers of topic %q: %w", topic, err)
+	}
+	all := []OpenTransaction{}
+	var producers []int64
+	for _, p := range described.SortedProducers() {
+		if p.CurrentTxnStartOffset >= 0 {
+			mirrored := Mirrored(described[topic].Partitions[p.Partition])
+			all = append(all, OpenTransaction{Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, Producer: p.ProducerID, Epoch: p.ProducerEpoch, Mirrored: mirrored})
+			producers = append(producers, p.ProducerID)
+		}
+	}
+	if len(all) == 0 {
+		return all, nil
+	}
+	known, err := ListTransactions(ctx, client, producers, true)
+	for i, o := range all {
+		at := slices.IndexFunc(known, func(t Transaction) bool {
+			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)
+		})
+		if at >= 0 && !o.Mirrored {
+			all[i].ID = &known[at].ID
+		}
+	}
+	return all, err
+}
+
 // busyPause is the wait before a coordinator is asked again that still writes markers.
 const busyPause = 100 * time.Millisecond
 
@@ -117,14 +163,20 @@ const busyPause = 100 * time.Millisecond
 // returns the transaction as it was before.
 func AbortTransaction(ctx context.Context, client *kgo.Client, id string) (Transaction, error) {
 	t, err := DescribeTransaction(ctx, kadm.NewClient(client), id)
-	switch {
-	case err != nil || t.Started == nil:
+	if err != nil || t.Started == nil {
 		return t, err
-	case t.State != "Ongoing":
-		return t, fmt.Errorf("%w (%s), and ends when its partitions have leaders: see raftsman cluster health", ErrDecided, t.State)
+	}
+	return t, Fence(ctx, client, t)
+}
+
+// Fence aborts an open transaction that was just described, by fencing its producer.
+func Fence(ctx context.Context, client *kgo.Client, t Transaction) error {
+	if t.State != "Ongoing" {
+		return fmt.Errorf("%w (%s), and ends when its partitions have leaders: see raftsman cluster health", ErrDecided, t.State)
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1 // its next producer sets its own
+	req.TransactionalID = &t.ID
+	req.TransactionTimeoutMillis = 1 // its next producer sets its own
 	for {
 		err := AwaitCoordinator(ctx, func() error {
 			resp, err := req.RequestWith(ctx, client)
@@ -134,10 +186,10 @@ func AbortTransaction(ctx context.Context, client *kgo.Client, id string) (Trans
 			return kerr.ErrorForCode(resp.ErrorCode)
 		})
 		if err == nil {
-			return t, nil
+			return nil
 		}
 		if !errors.Is(err, kerr.ConcurrentTransactions) || pace.Sleep(ctx, busyPause) != nil {
-			return t, fmt.Errorf("abort the transaction of %q: %w", id, err)
+			return fmt.Errorf("abort the transaction of %q: %w", t.ID, err)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 // droppedJobs is a run's progress with the jobs of one partition that failed without a dead-letter topic.
 type droppedJobs struct {
+	limit *int64 // offsets from here on are outside the run's scope; nil: none are
+	end   int64  // is above all offsets that were due at the first look
 	known bool
 	// due has what the state had at the first look and still has, less what this run has given back. Jobs that
 	// keep failing would otherwise keep the run going.
@@ -29,6 +31,12 @@ func (d *droppedJobs) follow(g *share.Group) {
 		d.due = g.Dropped.And(d.due.All())
 	default:
 		d.due = g.Dropped
+		if d.limit != nil {
+			d.due = d.due.And(share.Below(*d.limit).Ranges())
+		}
+		if all := d.due.All(); len(all) > 0 {
+			d.end = all[len(all)-1].End
+		}
 	}
 	d.known = true
 }

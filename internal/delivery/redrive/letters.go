@@ -27,7 +27,7 @@ type letter struct {
 	offset  int64  // in the dead-letter topic
 	index   int32  // of its partition there
 
-	late            bool // it was written after the run began
+	late            bool // it was written after the run began, or is outside its scope
 	checked, stored bool // the job's record was looked for, and found
 	appended        bool // this run has produced its copy
 }
@@ -89,6 +89,7 @@ type letterTopic struct {
 	name, group string
 	optional    bool // see Options.TopicMayBeMissing
 	chosen      map[string][]int32
+	scope       *Scope // may be nil
 
 	next    map[int32]int64 // the first unread offset of each partition
 	late    bool            // catchUp has been called before
@@ -98,7 +99,7 @@ type letterTopic struct {
 
 func newLetterTopic(opts Options) letterTopic {
 	return letterTopic{
-		name: opts.DeadLetterTopic, group: opts.Group, optional: opts.TopicMayBeMissing, chosen: opts.Topics,
+		name: opts.DeadLetterTopic, group: opts.Group, optional: opts.TopicMayBeMissing, chosen: opts.Topics, scope: opts.Scope,
 		next: map[int32]int64{}, queues: map[partition]*queue{},
 	}
 }
@@ -154,7 +155,9 @@ func (t *letterTopic) add(r *kgo.Record) {
 	if q == nil {
 		return
 	}
-	if q.letters[l.index], l.late = append(q.letters[l.index], l), t.late; !l.late {
+	l.late = t.late || t.scope != nil && l.offset >= t.scope.LetterEnds[l.index]
+	q.letters[l.index] = append(q.letters[l.index], l)
+	if !l.late {
 		q.total++
 		q.left++
 	}
@@ -170,6 +173,9 @@ func (t *letterTopic) queueOf(p partition) *queue {
 	}
 	if t.queues[p] == nil {
 		t.queues[p] = &queue{partition: p, letters: map[int32][]*letter{}}
+		if t.scope != nil {
+			t.queues[p].dropped.limit = new(t.scope.DroppedEnds[p.topic][p.index])
+		}
 	}
 	return t.queues[p]
 }

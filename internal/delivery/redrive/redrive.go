@@ -27,6 +27,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -82,6 +83,8 @@ type Options struct {
 	SkipBefore time.Time
 	// RepeatFinished also gives back the offsets of share.Dropped.Mixed.
 	RepeatFinished bool
+	// Scope is that of an earlier run's Result. Jobs that failed after that run are left alone. Default: no limit.
+	Scope *Scope
 
 	Timeout time.Duration // without progress
 	// OnReopen is called before the offsets of letters may be reopened, and done once that is confirmed, refused or given up.
@@ -95,6 +98,14 @@ type Result struct {
 	Executed        bool        `json:"executed"`
 	Partitions      []Partition `json:"partitions"`
 	Foreign         int64       `json:"foreign"` // records that are not letters of this group
+	Scope           Scope       `json:"-"`
+}
+
+// Scope bounds the failed jobs that a run has looked at. A partition that it lacks has none. A job that is dropped
+// later is within it only if its offset is below that of one which was dropped before.
+type Scope struct {
+	LetterEnds  map[int32]int64            `json:"letter_ends"`  // offsets in the dead-letter topic
+	DroppedEnds map[string]map[int32]int64 `json:"dropped_ends"` // offsets of jobs, by topic and partition
 }
 
 // Partition counts one partition's failed jobs. Letters and Dropped add up to the six fields after them.
@@ -134,6 +145,10 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 	if err := r.letters.catchUp(ctx, r.reader); err != nil {
 		return Result{}, err
 	}
+	scope := Scope{LetterEnds: maps.Clone(r.letters.next), DroppedEnds: make(map[string]map[int32]int64)}
+	if r.Scope != nil {
+		scope.LetterEnds = r.Scope.LetterEnds
+	}
 	if err := r.findDropped(ctx); err != nil {
 		return Result{}, err
 	}
@@ -141,9 +156,15 @@ func Run(ctx context.Context, client *kgo.Client, opts Options) (Result, error) 
 	reachable := slices.DeleteFunc(slices.Clone(queues), func(q *queue) bool { return q.err != nil })
 	err := r.rounds(ctx, reachable)
 	var leaderless error
-	result := Result{r.Group, r.DeadLetterTopic, r.Execute, []Partition{}, r.letters.foreign}
+	result := Result{Group: r.Group, DeadLetterTopic: r.DeadLetterTopic, Executed: r.Execute, Partitions: []Partition{}, Foreign: r.letters.foreign, Scope: scope}
 	for _, q := range queues {
 		q.settle(false)
+		if q.dropped.end > 0 {
+			if scope.DroppedEnds[q.topic] == nil {
+				scope.DroppedEnds[q.topic] = make(map[int32]int64)
+			}
+			scope.DroppedEnds[q.topic][q.index] = q.dropped.end
+		}
 		if p := q.summary(); p != (Partition{Topic: q.topic, Partition: q.index}) {
 			result.Partitions = append(result.Partitions, p)
 		}

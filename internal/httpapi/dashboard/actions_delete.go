@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,40 +13,31 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
-// deletionRequest names a topic to delete or to empty.
-type deletionRequest struct {
-	Topic string    `json:"topic"`
-	ID    uuid.UUID `json:"id"` // if set, a newer topic of the same name is left alone
-}
-
-func (in deletionRequest) find(ctx context.Context, c *call) (kadm.TopicDetail, error) {
-	t, err := c.d.kafka.topic(ctx, in.Topic)
-	switch {
-	case err != nil:
-	case t.IsInternal:
-		err = badRequest{fmt.Errorf("only the nodes change %s", in.Topic)}
-	case in.ID != uuid.Nil() && in.ID != uuid.UUID(t.ID):
-		err = unknownError{fmt.Errorf("topic %q was deleted and created again: reload the page", in.Topic)}
+// findWritable is find for an action that changes a topic's records.
+func (ref topicRef) findWritable(ctx context.Context, c *call) (kadm.TopicDetail, error) {
+	t, err := ref.find(ctx, c)
+	if err == nil && t.IsInternal {
+		err = badRequest{fmt.Errorf("only the nodes write to or delete %s", ref.Topic)}
 	}
 	return t, err
 }
 
-func deleteTopic(ctx context.Context, c *call, in deletionRequest) (any, error) {
+func deleteTopic(ctx context.Context, c *call, in topicRef) (any, error) {
 	if err := c.d.opts.Gate.AuthorizeTopicDeletion(&c.caller, c.name, in.Topic); err != nil { // before find tells what exists
 		return nil, err
 	}
-	t, err := in.find(ctx, c)
+	t, err := in.findWritable(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error { return topicsOf(client).Delete(ctx, in.Topic, t.ID) })
 }
 
-func emptyTopic(ctx context.Context, c *call, in deletionRequest) (any, error) {
+func emptyTopic(ctx context.Context, c *call, in topicRef) (any, error) {
 	if err := c.authorize(auth.Delete, auth.Topic(in.Topic)); err != nil {
 		return nil, err
 	}
-	t, err := in.find(ctx, c)
+	t, err := in.findWritable(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -63,12 +53,47 @@ func emptyTopic(ctx context.Context, c *call, in deletionRequest) (any, error) {
 }
 
 type groupRequest struct {
-	Group string `json:"group"`
+	Group   string  `json:"group"`
+	DryRun  bool    `json:"dry_run"`
+	Version version `json:"version"`
+}
+
+// groupDeletion is the preview of a group's deletion.
+type groupDeletion struct {
+	Partitions map[string]int `json:"partitions"` // that have an offset, by topic
+	Version    version        `json:"version"`
+}
+
+// previewGroupDeletion has the offsets in its version, because a group has no id.
+func previewGroupDeletion(ctx context.Context, c *call, name string) (groupDeletion, error) {
+	g, offsets, err := c.d.kafka.idleGroup(ctx, name)
+	if err != nil {
+		return groupDeletion{}, err
+	}
+	partitions := make(map[string]int)
+	facts := []any{g.Type}
+	for _, o := range offsets.Sorted() {
+		partitions[o.Topic]++
+		facts = append(facts, o.Topic, o.Partition, o.At)
+	}
+	if !c.d.viewer(ctx).sees(auth.Describe, auth.Group(name)) {
+		clear(partitions)
+	}
+	return groupDeletion{Partitions: visibleTopics(c.d.viewer(ctx), partitions), Version: versionOf(facts...)}, nil
 }
 
 func deleteGroup(ctx context.Context, c *call, in groupRequest) (any, error) {
 	if err := c.authorize(auth.Delete, auth.Group(in.Group)); err != nil {
 		return nil, err
+	}
+	if in.DryRun || in.Version != "" {
+		preview, err := previewGroupDeletion(ctx, c, in.Group)
+		if err != nil || in.DryRun {
+			return preview, err
+		}
+		if err := in.Version.check(preview.Version, fmt.Sprintf("the offsets of group %q", in.Group)); err != nil {
+			return nil, err
+		}
 	}
 	adm, err := c.d.kafka.admin()
 	if err != nil {

@@ -71,18 +71,50 @@ type redriveRequest struct {
 	Group           string `json:"group"`
 	DeadLetterTopic string `json:"dead_letter_topic"` // empty: only the dropped jobs
 	SkipMissing     bool   `json:"skip_missing"`
-	Skipped         int64  `json:"skipped"` // in the preview
 	Execute         bool   `json:"execute"` // otherwise it is a preview
+
+	// These are those of the preview.
+	Scope   *redrive.Scope `json:"scope"`
+	Version version        `json:"version"`
 }
 
-// redriveLetters gives back the jobs of the topics that the viewer sees. It skips no more letters than its preview did.
+type redrivePreview struct {
+	redrive.Result
+	Scope   redrive.Scope `json:"scope"`
+	Version version       `json:"version"`
+}
+
+// newRedrivePreview has the topics that the viewer sees.
+func newRedrivePreview(v *viewer, r redrive.Result) redrivePreview {
+	preview := redrivePreview{Result: v.letters(r), Scope: r.Scope}
+	preview.Scope.DroppedEnds = visibleTopics(v, r.Scope.DroppedEnds)
+	var facts []any
+	for i := range preview.Partitions {
+		p := &preview.Partitions[i]
+		if p.Missing > 0 { // the whole partition stays unchanged
+			p.Remaining += p.Redriven + p.Duplicates
+			p.Redriven = 0
+			p.Duplicates = 0
+		}
+		if p.Redriven+p.Skipped > 0 {
+			facts = append(facts, p.Topic, p.Partition, p.Redriven, p.Skipped, p.Earlier)
+		}
+	}
+	preview.Version = versionOf(facts...)
+	return preview
+}
+
+// redriveLetters gives back the jobs of the topics that the viewer sees.
 func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error) {
 	if in.Group == "" {
 		return nil, badRequest{errors.New("group: a name is required")}
 	}
+	if in.Execute && in.SkipMissing && in.Version == "" {
+		return nil, badRequest{errors.New("skip_missing gives jobs up: send the version of a preview")}
+	}
 	opts := redrive.Options{
 		Group: in.Group, DeadLetterTopic: in.DeadLetterTopic, OnlyDropped: in.DeadLetterTopic == "",
-		TopicMayBeMissing: true, SkipMissing: in.SkipMissing, Topics: make(map[string][]int32),
+		TopicMayBeMissing: true, SkipMissing: in.SkipMissing, Scope: in.Scope,
 	}
 	denied := c.authorize(auth.Read, auth.Group(in.Group))
 	if !opts.OnlyDropped {
@@ -98,24 +130,30 @@ func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	result = c.d.viewer(ctx).letters(result)
-	for _, p := range result.Partitions {
+	preview := newRedrivePreview(c.d.viewer(ctx), result)
+	opts.Topics = make(map[string][]int32)
+	for _, p := range preview.Partitions {
 		if p.Letters+p.Dropped == 0 {
 			continue
-		} else if err := c.authorize(auth.Read, auth.Topic(p.Topic)); err != nil {
+		}
+		if err := c.authorize(auth.Read, auth.Topic(p.Topic)); err != nil {
 			return nil, err
 		}
-		if opts.Topics[p.Topic], in.Skipped = nil, in.Skipped-p.Skipped; in.Execute && in.Skipped < 0 {
-			return nil, badRequest{errors.New("more records are gone than the preview showed: preview it again")}
-		}
+		opts.Topics[p.Topic] = append(opts.Topics[p.Topic], p.Partition)
 	}
-	if opts.Execute = in.Execute; !in.Execute || len(opts.Topics) == 0 { // no topics would mean all
-		return result, nil
+	if err := in.Version.check(preview.Version, fmt.Sprintf("the failed jobs of %q", in.Group)); err != nil {
+		return nil, err
 	}
+	if !in.Execute || len(opts.Topics) == 0 { // no topics would mean all
+		return preview, nil
+	}
+	opts.Execute = true
+	opts.Scope = &preview.Scope
 	result, err = redrive.Run(ctx, c.d.kafka.client, opts)
 	var jobs, skipped int64
 	for _, p := range result.Partitions {
-		jobs, skipped = jobs+p.Redriven, skipped+p.Skipped
+		jobs += p.Redriven
+		skipped += p.Skipped
 	}
 	audited := c.audit(auth.Group(in.Group), fmt.Sprintf("redrive records=%d skipped=%d", jobs, skipped), err)
 	if redrive.Refused(audited) || errors.Is(audited, redrive.ErrNoLeader) {
@@ -127,7 +165,7 @@ func redriveLetters(ctx context.Context, c *call, in redriveRequest) (any, error
 type alterGroupRequest struct {
 	Group  string             `json:"group"`
 	Config map[string]*string `json:"config"` // null resets a setting
-	DryRun bool               `json:"dry_run"`
+	settingsChange
 }
 
 func alterGroup(ctx context.Context, c *call, in alterGroupRequest) (any, error) {
@@ -139,8 +177,11 @@ func alterGroup(ctx context.Context, c *call, in alterGroupRequest) (any, error)
 			}
 		}
 	}
-	out, group := new(alterResponse), clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: in.Group}
-	return out, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		return out.send(ctx, client, losses.Change{Of: group, Values: in.Config, DryRun: in.DryRun})
+	group := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: in.Group}
+	var out alterResponse
+	err := c.asViewer(func(_ *kadm.Client, client *kgo.Client) (err error) {
+		out, err = in.send(ctx, client, losses.Change{Of: group, Values: in.Config})
+		return err
 	})
+	return out, err
 }

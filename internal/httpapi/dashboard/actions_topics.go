@@ -23,7 +23,7 @@ import (
 
 // topicRequest creates or alters a topic. A zero leaves a number to the default, or as it is.
 type topicRequest struct {
-	Topic       string             `json:"topic"`
+	topicRef
 	Partitions  int32              `json:"partitions"`
 	Replication int16              `json:"replication_factor"`
 	Config      map[string]*string `json:"config"` // null resets a setting
@@ -59,23 +59,56 @@ func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 	})
 }
 
-// alterRequest can ask for a preview, which validates the change and has its warnings.
+// settingsChange is what the changes of a topic's and of a group's settings have in common. A dry run validates
+// the change, and returns its warnings.
+type settingsChange struct {
+	DryRun  bool              `json:"dry_run"`
+	Seen    map[string]string `json:"seen"` // the values in effect that it replaces
+	Version version           `json:"version"`
+}
+
 type alterRequest struct {
 	topicRequest
-	DryRun     bool `json:"dry_run"`
+	settingsChange
 	AcceptLoss bool `json:"accept_loss"`
 }
 
 type alterResponse struct {
 	Warnings []string `json:"warnings,omitempty"`
 	Deletes  bool     `json:"deletes,omitempty"` // the change needs accept_loss
+	Version  version  `json:"version,omitempty"` // if the request has seen values
 }
 
-func (out *alterResponse) send(ctx context.Context, client *kgo.Client, change losses.Change) error {
+// send makes a change, or its dry run. The version covers all settings, because any of them may add to a loss.
+func (in settingsChange) send(ctx context.Context, client *kgo.Client, change losses.Change) (out alterResponse, _ error) {
+	if in.Seen != nil {
+		settings, err := change.Of.Describe(ctx, client, nil)
+		if err != nil {
+			return out, err
+		}
+		values := make(map[string]string, len(settings))
+		for _, s := range settings {
+			values[s.Name] = *cmp.Or(s.Value, new(""))
+		}
+		for name, seen := range in.Seen {
+			value, listed := values[name]
+			if def, known := config.Topic(name); known && !listed { // some are listed only where they are set
+				value = def.Default
+			}
+			if value != seen {
+				return out, changedf("%.100s was changed to %s meanwhile: close this dialog, and open it again", name, config.InWords(name, value))
+			}
+		}
+		out.Version = versionOf(values)
+	}
+	if err := in.Version.check(out.Version, "another setting"); err != nil {
+		return out, err
+	}
+	change.DryRun = in.DryRun
 	verdict, err := change.Send(ctx, client)
 	out.Warnings = verdict.Warnings()
 	out.Deletes = verdict.Deletes()
-	return err
+	return out, err
 }
 
 func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
@@ -86,14 +119,18 @@ func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
 	if maps.Copy(values, in.Config); in.Replication != 0 {
 		values[config.ReplicationFactor] = new(strconv.Itoa(int(in.Replication)))
 	}
-	out := new(alterResponse)
-	change := losses.Change{Of: clientutil.TopicResource(in.Topic), Values: values, AcceptLoss: in.AcceptLoss, DryRun: in.DryRun}
-	return out, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		if err := out.send(ctx, client, change); err != nil || in.Partitions == 0 {
+	if err := in.check(ctx, c); err != nil {
+		return nil, err
+	}
+	var out alterResponse
+	err := c.asViewer(func(_ *kadm.Client, client *kgo.Client) (err error) {
+		out, err = in.send(ctx, client, losses.Change{Of: clientutil.TopicResource(in.Topic), Values: values, AcceptLoss: in.AcceptLoss})
+		if err != nil || in.Partitions == 0 {
 			return err
 		}
 		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, in.DryRun)
 	})
+	return out, err
 }
 
 // Setting is one configuration of a topic.
@@ -131,7 +168,7 @@ func (k *kafkaSide) settings(ctx context.Context, topic string) (any, error) {
 }
 
 type produceRequest struct {
-	Topic     string      `json:"topic"`
+	topicRef
 	Partition *int32      `json:"partition"` // null: by key
 	Key       *string     `json:"key"`
 	Value     *string     `json:"value"`
@@ -159,12 +196,9 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	if err := c.authorize(auth.Write, auth.Topic(in.Topic)); err != nil {
 		return nil, err
 	}
-	t, err := c.d.kafka.topic(ctx, in.Topic)
+	t, err := in.findWritable(ctx, c)
 	if err != nil {
 		return nil, err
-	}
-	if t.IsInternal {
-		return nil, badRequest{fmt.Errorf("only the nodes write to %s", in.Topic)}
 	}
 	r := &kgo.Record{Topic: in.Topic, Key: bytesOf(in.Key), Value: bytesOf(in.Value)}
 	for _, h := range in.Headers {

@@ -97,6 +97,7 @@ type Dashboard struct {
 	hub     hub
 	history history
 	traffic traffic
+	changes outcomes
 
 	viewers, searches *fair.Pool
 	scanning          chan struct{} // places, which the few searches take in turn

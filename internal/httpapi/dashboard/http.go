@@ -45,7 +45,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	}))
 	data("/api/dashboard/transactions", d.shared(func(r *http.Request) (string, question, error) {
 		open := !r.URL.Query().Has("all")
-		return fmt.Sprint("transactions ", open), func(ctx context.Context, k *kafkaSide) (any, error) { return k.transactions(ctx, open) }, nil
+		return fmt.Sprint("transactions ", open), func(ctx context.Context, k *kafkaSide) (any, error) { return k.transactions(ctx, d.opts.Look(), open) }, nil
 	}))
 	data("/api/dashboard/subjects", d.subjects)
 	data("/api/dashboard/session", d.session)

@@ -46,7 +46,7 @@ func (c *schemaChoice) encode(ctx context.Context, schemas *schema.Registry, r *
 	case err == nil:
 		return nil
 	case errors.Is(err, schema.ErrUnavailable), ctx.Err() != nil:
-		return fmt.Errorf("nothing was written: %w", err)
+		return notAttempted{fmt.Errorf("nothing was written: %w", err)}
 	case errors.Is(err, schema.ErrIncomplete): // without the advice for the command line
 		err = fmt.Errorf("%s: %w", part, schema.ErrIncomplete)
 	}

@@ -29,6 +29,8 @@ type Look struct {
 	Health    health.Report
 	// HealthFor assesses the same snapshot for a viewer from whom names are hidden.
 	HealthFor func(*health.Reader) health.Report
+	// Conditions are what the nodes have lately reported about themselves.
+	Conditions map[int32]health.Condition
 	health.Snapshot
 }
 

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -124,11 +125,15 @@ func testConsoleRedrive(t *testing.T, s *secured) {
 	s.administer(t, &kmsg.DeleteRecordsRequest{TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{
 		{Topic: of.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
 	}})
-	skip := func(previewed int) webCall {
-		return webCall{path: redrive.path, body: strings.Replace(redrive.body, "{", fmt.Sprintf(`{"skip_missing":true,"skipped":%d,`, previewed), 1)}
+	skip := func(execute bool, version string) webCall {
+		body := fmt.Sprintf(`{"group":%q,"dead_letter_topic":%q,"skip_missing":true,"execute":%t,"version":%q}`, of.group, dlq, execute, version)
+		return webCall{path: redrive.path, body: body}
 	}
-	s.wantStatus(t, worker, addr, skip(0), http.StatusBadRequest)
-	if body := s.wantStatus(t, worker, addr, skip(1), http.StatusOK); !strings.Contains(body, `"skipped":1`) {
+	s.wantStatus(t, worker, addr, skip(true, ""), http.StatusBadRequest)
+	s.wantStatus(t, worker, addr, skip(true, "another"), http.StatusConflict)
+	var preview struct{ Version string }
+	mustSucceed(t, json.Unmarshal([]byte(s.wantStatus(t, worker, addr, skip(false, ""), http.StatusOK)), &preview))
+	if body := s.wantStatus(t, worker, addr, skip(true, preview.Version), http.StatusOK); !strings.Contains(body, `"skipped":1`) {
 		t.Errorf("the redrive of a missing record: %s", body)
 	}
 }

@@ -2,7 +2,9 @@ import { h, bytes, count, href, plural, put, rate, seconds, text } from "./dom.j
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, nodeLink } from "./parts.js";
-import { action, ask, go, heading, post, select } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, go, heading, select } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 
 // The types are those of internal/cluster/clientlist.
@@ -57,7 +59,7 @@ function disconnectButton(r, shown, then) {
   const explanation = h("p", {}, "Their connections are closed on all nodes, and their requests in flight fail. Most clients connect again at once. ",
     "A client of a gateway stays connected to it, unless you have opened this page through that gateway.");
   async function submit() {
-    const problems = unasked(await post("disconnect-clients", selector));
+    const problems = unasked(await change("disconnect-clients", selector));
     then();
     if (problems.length) throw new Error("Connections may remain open. " + problems.join(" "));
   }

@@ -1,7 +1,9 @@
 import { h, count, href, link, plural, put, text, time } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
-import { action, ask, get, post } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, checkbox, get, post } from "./forms.js";
 import { asOf, cutNote, facts } from "./parts.js";
 import { may, needs } from "./permissions.js";
 import { key, value } from "./record.js";
@@ -9,7 +11,7 @@ import { topicLink } from "./topics.js";
 
 /** @typedef {import("./record.js").Text} Text */
 /** @typedef {{partition: number, offset: number, time: number, key: ?Text, value: ?Text, headers?: {key: Text, value: ?Text}[]}} Letter */
-/** @typedef {{topic: string, partition: number, letters: number, dropped: number, redriven: number, skipped: number, missing: number, earlier: number, problem?: string}} Counts */
+/** @typedef {{topic: string, partition: number, letters: number, dropped: number, redriven: number, duplicates: number, skipped: number, missing: number, earlier: number, problem?: string}} Counts */
 
 /**
  * @param {Letter} r
@@ -42,7 +44,7 @@ const letterColumns = (topic) => [
 
 /**
  * @param {Counts[]} all
- * @param {"letters" | "redriven" | "skipped" | "missing" | "earlier"} of
+ * @param {"letters" | "redriven" | "duplicates" | "skipped" | "missing" | "earlier"} of
  */
 const sum = (all, of) => all.reduce((n, p) => n + p[of], 0);
 
@@ -117,42 +119,49 @@ const previewColumns = [
   { title: "Record is gone", num: true, value: (p) => p.missing + p.skipped },
 ];
 
+/** @param {Counts} p */
+const problemOf = (p) => (p.missing
+  ? `Nothing is given back, because the records of ${plural(p.missing, "letter", "letters")} are gone. Skip those, or append their copies with raftsman group redrive.`
+  : p.problem);
+
 /**
- * Shows what a redrive would do, and then does it.
+ * Shows a redrive's preview or result.
+ * @param {Counts[]} partitions
+ * @param {(jobs: string) => string} summary
+ */
+function report(partitions, summary) {
+  const rows = partitions.filter((p) => p.letters || p.dropped || p.problem);
+  if (!rows.length) return h("p", {}, h("b", {}, "There is nothing to redrive."));
+  const table = new Table({ caption: "Failed jobs by partition", columns: previewColumns, key: (/** @type {Counts} */ p) => `${p.topic}/${p.partition}` });
+  table.set(rows);
+  const duplicates = sum(rows, "duplicates");
+  return h("div", { class: "notes" }, h("p", {}, h("b", {}, summary(plural(sum(rows, "redriven"), "job", "jobs")))), table.element,
+    duplicates > 0 && h("p", { class: "dim" }, `Not counted: ${plural(duplicates, "letter", "letters")} whose job has a later letter, or is in the queue already.`),
+    rows.filter(problemOf).map((p) => cutNote(`${p.topic}/${p.partition}: ${problemOf(p)}`)));
+}
+
+/**
+ * Shows what a redrive would do, and then does exactly that.
  * @param {string} group
  * @param {string} topic its dead-letter topic, or ""
  * @param {() => void} done
  */
 function redrive(group, topic, done) {
-  const preview = h("div", { class: "preview", role: "status" });
-  const skip = h("label", { class: "check", hidden: true }, h("input", { type: "checkbox", name: "skip" }), " Skip the letters whose records are gone");
-  let execute = false, skipped = 0;
-  const { form, button } = ask(`Redrive the failed jobs of ${group}`, "Preview", [
-    h("p", {}, "They return to this queue with fresh deliveries, including any that fail before you confirm. Other groups do not see them again."), preview, skip,
-  ], async (/** @type {Record<string, string>} */ v) => {
-    /** @type {{executed: boolean, partitions: Counts[]}} */
-    const { executed, partitions } = await post("redrive", { group, dead_letter_topic: topic, skip_missing: Boolean(v.skip), skipped, execute }).finally(() => {
-      if (execute) done();
-      offer(false);
-    });
-    skipped = sum(partitions, "skipped");
-    const rows = partitions.filter((p) => p.letters || p.dropped || p.problem), jobs = plural(sum(rows, "redriven"), "job", "jobs");
-    const table = new Table({ caption: "Failed jobs by partition", columns: previewColumns, empty: " ", key: (/** @type {Counts} */ p) => `${p.topic}/${p.partition}` });
-    table.set(rows);
-    put(preview, {}, () => [h("p", {}, h("b", {}, !rows.length ? "There is nothing to redrive." : executed ? `Gave back ${jobs}.` : `This would give back ${jobs}.`)),
-      table.element, rows.filter((p) => p.problem).map((p) => cutNote(`${p.topic}/${p.partition}: ${p.problem}`))]);
-    skip.hidden = !sum(rows, "missing") && (executed || !v.skip);
-    offer(!executed && rows.length > 0);
-    return true;
-  });
-  /** @param {boolean} previewed */
-  function offer(previewed) {
-    execute = previewed;
-    text(button, previewed ? "Redrive" : "Preview");
+  const skip = checkbox("skip", "Skip the letters whose records are gone");
+  skip.hidden = true;
+  /** @param {import("./dialog.js").Values} v */
+  async function preview(v) {
+    const request = { group, dead_letter_topic: topic, skip_missing: Boolean(v.skip) };
+    /** @type {{partitions: Counts[], scope: object, version: string}} */
+    const { partitions, scope, version } = await post("redrive", request);
+    if (sum(partitions, "missing")) skip.hidden = false;
+    const changes = sum(partitions, "redriven") + sum(partitions, "skipped") + sum(partitions, "duplicates") > 0;
+    return { plan: { ...request, scope, version }, verb: changes ? "Redrive" : "", content: report(partitions, (jobs) => `This would give back ${jobs}.`) };
   }
-  form.addEventListener("change", () => {
-    offer(false);
-    form.requestSubmit();
-  });
-  form.requestSubmit();
+  ask(`Redrive the failed jobs of ${group}`, "Preview", [
+    h("p", {}, "They return to this queue with fresh deliveries. Other groups do not see them again. Jobs that fail after the preview are left for the next redrive."), skip,
+  ], async (_, { plan }) => {
+    const { partitions } = await change("redrive", { ...plan, execute: true }).finally(done);
+    return report(partitions, (jobs) => `Gave back ${jobs}.`);
+  }, { preview, previewAtOnce: true });
 }

@@ -1,5 +1,6 @@
 import { h, bytes, plural, put, text } from "./dom.js";
-import { ask, field, select } from "./forms.js";
+import { ask } from "./dialog.js";
+import { field, select } from "./forms.js";
 import { searchEvents } from "./search-stream.js";
 
 /** @type {Record<string, {title: string, extension: string, hint: string}>} */

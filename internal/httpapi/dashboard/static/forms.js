@@ -1,7 +1,7 @@
-import { h, append, text } from "./dom.js";
+import { h } from "./dom.js";
 import { request } from "./request.js";
 
-// Forms, and the requests that they make.
+// The parts of forms, and the requests that change nothing. Dialogs are in dialog.js.
 
 // session is the viewer: see Session in session.go.
 export const session = { principal: "", read_only: "", restricted: false, can_log_out: false, sign_on: false, signed_on: false,
@@ -17,13 +17,15 @@ export async function startSession() {
 export let go = () => {};
 export const onGo = (f) => { go = f; };
 
+// explanation is the text of a response that reports an error.
+export const explanation = (status, said) => [said.error || "The node responded with " + status, said.remedy].filter(Boolean).join("; ");
+
 // send returns the response, or throws the node's explanation.
 export async function send(path, body, signal) {
   const options = body ? { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body), signal } : { signal };
   const answer = await request("/api/dashboard/" + path, options).catch(() => { throw new Error("The node does not respond."); });
   if (answer.ok) return answer;
-  const said = await answer.json().catch(() => ({}));
-  throw new Error([said.error || "The node responded with " + answer.status, said.remedy].filter(Boolean).join("; "));
+  throw new Error(explanation(answer.status, await answer.json().catch(() => ({}))));
 }
 
 export const get = async (path, query) => (await send(path + (query ? "?" + new URLSearchParams(query) : ""))).json();
@@ -44,6 +46,9 @@ export function select(name, options, value) {
 
 export const field = (title, control, hint) => h("label", { class: "field" }, h("span", {}, title), control, hint && h("small", {}, hint));
 
+export const checkbox = (name, title, props) => h("label", { class: "check" }, h("input", { type: "checkbox", name, ...props }), " " + title);
+
+/** @type {(form: HTMLFormElement) => Record<string, string>} */
 export const valuesOf = (form) => Object.fromEntries(new FormData(form));
 
 // pairs reads lines of NAME=VALUE.
@@ -52,32 +57,6 @@ export const pairs = (lines) => lines.split(/\r?\n/).filter((l) => l.trim()).map
   if (at < 1) throw new Error("Write NAME=VALUE on each line, not: " + l);
   return [l.slice(0, at).trim(), l.slice(at + 1).trim()];
 });
-
-const destructive = /^(Delete|Abort|Disconnect)/;
-
-// ask opens a dialog. submit gets its values and its button; the dialog closes unless that throws or returns true.
-export function ask(title, verb, content, submit) {
-  const problem = h("p", { class: "problem", role: "alert" }), button = h("button", { type: "submit", class: destructive.test(verb) ? "primary danger" : "primary" }, verb);
-  const cancel = h("button", { type: "button", class: "quiet", onclick: () => dialog.close() }, "Cancel");
-  const form = h("form", { onsubmit: async (e) => {
-    e.preventDefault();
-    if (form.ariaBusy) return;
-    form.ariaBusy = "true";
-    text(problem, "");
-    try {
-      if (await submit(valuesOf(form), button) !== true) dialog.close();
-      else text(cancel, "Close");
-    } catch (err) {
-      text(problem, err.message);
-    }
-    form.ariaBusy = null;
-  } });
-  const dialog = h("dialog", { class: "form", "aria-label": title, onclose: () => dialog.remove() }, form);
-  append(form, [h("h2", {}, title), content, problem, h("div", { class: "buttons" }, cancel, button)]);
-  document.body.append(dialog);
-  dialog.showModal();
-  return { dialog, form, button };
-}
 
 // heading is a page's title with its actions.
 export const heading = (title, ...actions) => h("div", { class: "heading" }, h("h1", {}, title), h("div", { class: "buttons" }, actions));

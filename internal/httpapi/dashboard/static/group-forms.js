@@ -1,51 +1,85 @@
-import { h, count, href } from "./dom.js";
+import { h, count, href, plural } from "./dom.js";
 import { Table } from "./table.js";
-import { action, ask, field, go, heading, place, post, select, where } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, field, heading, place, post, select, where } from "./forms.js";
 import { needs } from "./permissions.js";
 
+/** @typedef {"group" | "queue"} Kind */
+/** @typedef {{topic: string, partition: number}} Partition */
+/** @typedef {Partition & {from: ?number, to: number}} Reset */
+/** @typedef {{repeats: number, skips: number}} Effect see ResetEffect in internal/client/clientutil */
+
 /**
- * @param {"group" | "queue"} kind
+ * The title of a group's or queue's page, with its actions.
+ * @param {Kind} kind
  * @param {string} name
- * @param {() => object[]} offsets
+ * @param {() => Partition[]} offsets
  */
 export const groupHeading = (kind, name, offsets) => heading(name || "(no name)",
-  needs("read", "group", name, action("Reset offsets", () => reset(name, offsets()))), needs("delete", "group", name, action("Delete " + kind, () => remove(kind, name))));
+  needs("read", "group", name, action("Reset offsets", () => reset(kind, name, offsets()))),
+  needs("delete", "group", name, action(`Delete ${kind}`, () => remove(kind, name))));
 
 /**
- * @param {"group" | "queue"} kind
+ * @param {Kind} kind
  * @param {string} group
  */
-const remove = (kind, group) => ask("Delete " + kind + " " + group, "Delete", h("p", {}, kind === "queue"
-  ? "It forgets which jobs are done. Workers that use the name again start where share.auto.offset.reset says."
-  : "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says."),
-() => post("delete-group", { group }).then(() => go(href(kind + "s"))));
-
-// reset shows what would change, and then applies exactly that.
-function reset(group, offsets) {
-  const preview = h("div", { class: "preview" });
-  let plan = null;
-  const { form, button } = ask("Reset the offsets of " + group, "Preview", [
-    field("Partitions", select("partitions", [["", "all of the group"], ...[...new Set(offsets.map((o) => o.topic))].map((t) => [t, "all of " + t]), ...offsets.map((o) => o.topic + "/" + o.partition)])),
-    place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]), preview,
-  ], async (v) => {
-    if (plan) return post("reset-group", { group, plan }).finally(forget);
-    const [topic, partition] = v.partitions.split("/");
-    ({ plan } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to: where(v) }));
-    const table = new Table({ caption: "Preview", key: (r) => r.topic + "/" + r.partition, columns: [
-      { title: "Partition", main: true, value: (r) => r.topic + "/" + r.partition },
-      { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },
-      { title: "To", num: true, value: (r) => r.to, show: (r) => count(r.to) },
-      { title: "Effect", num: true, value: (r) => (r.from === null ? "–" : r.to === r.from ? "none" : (r.to < r.from ? "repeats " : "skips ") + count(Math.abs(r.to - r.from))) },
-    ] });
-    table.set(plan);
-    preview.replaceChildren(table.element);
-    button.textContent = "Reset";
-    return true;
-  });
-  function forget() {
-    plan = null;
-    preview.replaceChildren();
-    button.textContent = "Preview";
+function remove(kind, group) {
+  const effect = kind === "queue"
+    ? "It forgets which jobs are done. Workers that use the name again start where share.auto.offset.reset says."
+    : "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says.";
+  async function preview() {
+    /** @type {{partitions: Record<string, number>, version: string}} */
+    const { partitions, version } = await post("delete-group", { group, dry_run: true });
+    const topics = Object.entries(partitions).map(([topic, n]) => `${plural(n, "partition", "partitions")} of ${topic}`);
+    return { plan: version, verb: "Delete", content: h("p", {}, topics.length ? `It has offsets in ${topics.join(", ")}.` : "It has no offsets that you may see.") };
   }
-  form.addEventListener("input", forget);
+  ask(`Delete ${kind} ${group}`, "Preview", h("p", {}, effect), async (_, { plan }) => {
+    await change("delete-group", { group, version: plan });
+    return href(`${kind}s`);
+  }, { preview, previewAtOnce: true });
+}
+
+/** @param {Partition} p */
+const partitionName = (p) => `${p.topic}/${p.partition}`;
+
+/** @param {?Effect} effect */
+function describeEffect(effect) {
+  if (!effect) return "sets the first offset";
+  return [effect.repeats && `repeats ${count(effect.repeats)}`, effect.skips && `skips ${count(effect.skips)}`].filter(Boolean).join(", ") || "none";
+}
+
+/** @type {import("./table.js").Column<Reset & {effect: ?Effect}>[]} */
+const resetColumns = [
+  { title: "Partition", main: true, value: partitionName },
+  { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },
+  { title: "To", num: true, value: (r) => r.to, show: (r) => count(r.to) },
+  { title: "Effect", num: true, value: (r) => describeEffect(r.effect) },
+];
+
+/**
+ * Shows what a reset would change, and then applies exactly that.
+ * @param {Kind} kind
+ * @param {string} group
+ * @param {Partition[]} offsets
+ */
+function reset(kind, group, offsets) {
+  const topics = [...new Set(offsets.map((o) => o.topic))];
+  /** @param {import("./dialog.js").Values} v */
+  async function preview(v) {
+    const [topic, partition] = v.partitions.split("/");
+    const to = where({ from: v.from, at: v.at });
+    /** @type {{plan: Reset[], effects: (Effect | null)[], version: string}} */
+    const { plan, effects, version } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to });
+    const table = new Table({ caption: "Preview", key: partitionName, columns: resetColumns });
+    table.set(plan.map((r, i) => ({ ...r, effect: effects[i] })));
+    return { plan: { plan, version }, verb: "Reset", content: table.element };
+  }
+  ask(`Reset the offsets of ${group}`, "Preview", [
+    kind === "queue" && h("p", {}, "All jobs from the new offsets on are delivered again, also the finished ones. Delivery counts and retry delays start again."),
+    field("Partitions", select("partitions", [["", "all of the group"], ...topics.map((t) => [t, `all of ${t}`]), ...offsets.map(partitionName)])),
+    place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]),
+  ], async (_, { plan }) => {
+    await change("reset-group", { group, ...plan });
+  }, { preview });
 }

@@ -2,7 +2,9 @@ import { h, put, bytes, count, href, plural, rate, seconds, span, time } from ".
 import { store } from "./store.js";
 import { Table } from "./table.js";
 import { facts, markPartition, nodeBadge, nodeColumns, nodeRows, nodeState, partitionColumns, partitionFilter, patience } from "./parts.js";
-import { action, ask, go, heading, post } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, heading } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 import { topicLink } from "./topics.js";
 
@@ -28,7 +30,7 @@ export function node(main, query) {
     title, table,
     update(changed) {
       const n = store.get("node/" + id), told = store.get("load/" + id) || {}, load = told.at ? told : { error: told.error };
-      put(actions, String(n && Boolean(n.wish)), () => n && mayOnCluster("alter") && drainAction(id, Boolean(n.wish)));
+      put(actions, String(n && (n.wish || "")), () => n && mayOnCluster("alter") && drainAction(id, n.wish || ""));
       const stale = load.error || (load.at && store.now - load.at > patience());
       put(about, JSON.stringify([n, load, stale && Math.floor((store.now - load.at) / 1000), store.cluster.winner === id]), () => n ? [
         h("h2", {}, "State ", nodeBadge(n)),
@@ -54,12 +56,13 @@ export function node(main, query) {
   return view;
 }
 
-function drainAction(node, undo) {
+function drainAction(node, desiredState) {
+  const undo = desiredState !== "";
   const verb = undo ? "Undrain" : "Drain";
   return action(verb, () => ask(verb + " node " + node, verb,
     h("p", {}, undo ? "The node leads partitions and gets new replicas again." : "Its leaderships move to other nodes, and it gets no new replicas until you undrain it. Its replicas stay."),
     async () => {
-      await post("drain", { node, undo });
-      go(href("operations"));
+      await change("drain", { node, undo, seen: desiredState });
+      return href("operations");
     }));
 }

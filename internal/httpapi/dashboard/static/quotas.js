@@ -1,6 +1,8 @@
 import { h, bytes, text } from "./dom.js";
 import { Table } from "./table.js";
-import { action, ask, field, get, heading, input, post } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, field, get, heading, input } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 
 /** @type {typeof action} */
@@ -34,20 +36,24 @@ export function quotas(main) {
     { title: "Limits on each node", value: (q) => JSON.stringify(q.limits), show: limitLines },
     { title: "Change", num: true, value: (q) => JSON.stringify(q), show: (q) => h("span", { class: "buttons" },
       guarded("Edit", () => edit(q), `Edit the quota of ${entity(q)}`),
-      guarded("Delete", () => ask(`Delete the quota of ${entity(q)}`, "Delete", h("div", {}, limitLines(q)), () => save(q, {})), `Delete the quota of ${entity(q)}`)) },
+      guarded("Delete", () => remove(q), `Delete the quota of ${entity(q)}`)) },
   ];
   const table = new Table({ caption: "Quotas", columns, key: entity, filter: entity, sort: null, controls: null, empty: "There are no quotas." });
   const problem = h("p", { class: "problem", role: "alert" });
 
   /**
-   * Sets the limits that were typed, and removes the others that the quota has.
+   * Changes some limits, unless they are no longer as the dialog has shown them.
    * @param {Quota} q
-   * @param {Record<string, string>} typed
+   * @param {[string, string][]} typed names and values; an empty value removes its limit
    */
   async function save(q, typed) {
-    await post("set-quota", { ...q, limits: Object.fromEntries(limits.map(({ name }) => [name, typed[name]?.trim() || (name in q.limits ? "none" : "")])) });
-    await refresh();
+    const seen = Object.fromEntries(typed.map(([name]) => [name, q.limits[name] ?? null]));
+    const values = Object.fromEntries(typed.map(([name, value]) => [name, value.trim() || (name in q.limits ? "none" : "")]));
+    await change("set-quota", { ...q, limits: values, seen }).finally(refresh);
   }
+
+  /** @param {Quota} q */
+  const remove = (q) => ask(`Delete the quota of ${entity(q)}`, "Delete", h("div", {}, limitLines(q)), () => save(q, limits.map(({ name }) => [name, ""])));
 
   /** @param {Quota} [q] */
   function edit(q) {
@@ -55,7 +61,10 @@ export function quotas(main) {
       !q && h("p", { class: "dim" }, "Name a user, a client id, both, or an address. <default> stands for each one without a quota of its own."),
       !q && h("div", { class: "columns" }, field("User", input("user")), field("Client id", input("client_id")), field("IP address", input("ip"))),
       limits.map((l) => field(l.title, input(l.name, { value: q?.limits[l.name], placeholder: "not set" }), l.hint)),
-    ], (/** @type {Record<string, string>} */ v) => save(q ?? { user: v.user.trim(), client_id: v.client_id.trim(), ip: v.ip.trim(), limits: {} }, v));
+    ], (v, { changed }) => {
+      const quota = q ?? { user: v.user.trim(), client_id: v.client_id.trim(), ip: v.ip.trim(), limits: {} };
+      return save(quota, limits.filter(({ name }) => changed.includes(name)).map(({ name }) => [name, v[name]]));
+    }, { edits: true });
   }
 
   const refresh = () => get("quotas").then((all) => { table.set(all); return ""; }, (err) => err.message).then((message) => {

@@ -37,7 +37,7 @@ export function topicSchemas(topic) {
   read("/subjects", { subjectPrefix: `${topic}-` }).then((/** @type {string[]} */ all) => {
     const own = [`${topic}-key`, `${topic}-value`].filter((name) => all.includes(name));
     element.replaceChildren(h("span", {}, own.length ? own.map((name, i) => [i > 0 && ", ", subjectLink(name)]) : "none"));
-  }, (/** @type {Error} */ err) => { element.title = err.message; });
+  }, (/** @type {Error} */ err) => element.replaceChildren(h("span", { title: err.message }, "unknown")));
   return element;
 }
 

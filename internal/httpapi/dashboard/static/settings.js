@@ -1,6 +1,9 @@
 import { h, badge, plural, put, text } from "./dom.js";
+import { store } from "./store.js";
 import { Table } from "./table.js";
-import { action, ask, field, input, post } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, checkbox, field, input, post } from "./forms.js";
 import { needs } from "./permissions.js";
 
 /** @typedef {{name: string, value: string, with_unit?: string, in_words: string, own: boolean, doc: string, ignored?: string}} Setting */
@@ -48,29 +51,47 @@ export function settingsCard(owner) {
 }
 
 /**
- * Edits one setting. A change that may lose something is saved only after its warnings were shown.
+ * The steps of a dialog that changes one setting. A change that may lose something is saved only after its warnings
+ * were shown, and any change only while the setting has the value that the viewer has seen.
+ * @param {Owner} owner
+ * @param {{name: string, value: string}} seen
+ * @param {(values: import("./dialog.js").Values) => ?string} newValue null resets the setting
+ * @returns {[import("./dialog.js").Apply<object>, import("./dialog.js").Options<object>]}
+ */
+export function settingSteps({ kind, name, saved }, seen, newValue) {
+  const subject = kind === "topic" ? { topic: name, id: store.get(`topic/${name}`)?.id } : { group: name };
+  /** @param {import("./dialog.js").Values} values */
+  async function preview(values) {
+    const request = { ...subject, config: { [seen.name]: newValue(values) }, seen: { [seen.name]: seen.value } };
+    /** @type {{warnings?: string[], deletes?: boolean, version: string}} */
+    const { warnings = [], deletes, version } = await post(`alter-${kind}`, { ...request, dry_run: true }).catch((err) => {
+      saved(); // the page may show an outdated value
+      throw err;
+    });
+    return {
+      plan: { ...request, version, ...(deletes && { accept_loss: true }) }, verb: "Save anyway",
+      content: warnings.length > 0 && warnings.map((line) => h("p", { class: "problem" }, `Warning: ${line}.`)),
+    };
+  }
+  return [async (_, { plan }) => {
+    await change(`alter-${kind}`, plan).finally(saved);
+  }, { preview, edits: true }];
+}
+
+/**
  * @param {Owner} owner
  * @param {Setting} s
  */
-function edit({ kind, name, saved }, s) {
-  const warnings = h("div", { role: "alert" });
-  let shown = "";
-  ask(`Change ${s.name}`, "Save", [
-    h("p", { class: "dim" }, s.doc), field("Value", input("value", { value: s.with_unit || s.value }), "Sizes and times take units."),
-    s.own && h("label", { class: "check" }, h("input", { type: "checkbox", name: "reset" }), " Reset it to the default"), warnings,
-  ], async (/** @type {Record<string, string>} */ v, /** @type {HTMLElement} */ button) => {
-    const change = { [kind]: name, config: { [s.name]: v.reset ? null : v.value } };
-    /** @type {{warnings?: string[], deletes?: boolean}} */
-    const { warnings: found = [], deletes } = await post(`alter-${kind}`, { ...change, dry_run: true });
-    const question = JSON.stringify([change, found.length, deletes]); // without the counts, which producers change
-    if (found.length && question !== shown) {
-      shown = question;
-      put(warnings, shown, () => found.map((line) => h("p", { class: "problem" }, `Warning: ${line}.`)));
-      text(button, "Save anyway");
-      return true;
-    }
-    await post(`alter-${kind}`, deletes ? { ...change, accept_loss: true } : change);
-    await saved();
-    return false;
-  });
+function edit(owner, s) {
+  const shown = s.with_unit || s.value;
+  /** @param {import("./dialog.js").Values} v */
+  function newValue(v) {
+    if (v.reset && v.value !== shown) throw new Error("Either change the value, or reset it.");
+    if (v.reset) return null;
+    return v.value === shown ? s.value : v.value;
+  }
+  ask(`Change ${s.name} of ${owner.kind === "topic" ? "topic" : "queue"} ${owner.name}`, "Save", [
+    h("p", { class: "dim" }, s.doc), field("Value", input("value", { value: shown }), "Sizes and times take units."),
+    s.own ? checkbox("reset", "Reset it to the default") : checkbox("keep", "Keep it if the default changes"),
+  ], ...settingSteps(owner, s, newValue));
 }

@@ -1,39 +1,68 @@
-import { h, href, link, put } from "./dom.js";
+import { h, href, link } from "./dom.js";
 import { store } from "./store.js";
-import { action, area, ask, field, go, input, pairs, post, select, session } from "./forms.js";
+import { change } from "./change.js";
+import { ask } from "./dialog.js";
+import { action, area, checkbox, field, input, pairs, select, session } from "./forms.js";
 import { mayOnCluster, needs } from "./permissions.js";
 import { schemaFields } from "./produce-schema.js";
+import { settingSteps } from "./settings.js";
+
+const protection = "deletion.protection.enable";
 
 const number = (name, props) => input(name, { type: "number", min: 1, placeholder: "the default", ...props });
+
+// isInternal is true of the topics that only the nodes write to: see InternalTopic in internal/kafka/backend.
+const isInternal = (topic) => topic === "__consumer_offsets" || topic === "__transaction_state";
+
+// topicAction is a button that opens a dialog for the topic as it is at that moment. The dialog's requests name
+// the topic with its id, so that they spare a later topic of the same name. An internal topic has no such button.
+const topicAction = (title, topic, open) => !isInternal(topic) && action(title, () => open({ topic, id: store.get("topic/" + topic)?.id }));
+
+const protectionOf = (topic) => store.get("topic/" + topic)?.config?.[protection] ?? "false";
+const isProtected = (topic) => protectionOf(topic).trim().toLowerCase() !== "false";
 
 export const createAction = () => session.may_create_topics && action("Create topic", () => ask("Create a topic", "Create", [
   field("Name", input("topic", { required: true })), field("Partitions", number("partitions")), field("Replication factor", number("replicas")),
   field("Settings", area("config", { placeholder: "retention.ms=7d" }), "NAME=VALUE on each line. Sizes and times take units."),
 ], async (v) => {
-  await post("create-topic", { topic: v.topic.trim(), partitions: Number(v.partitions), replication_factor: Number(v.replicas), config: Object.fromEntries(pairs(v.config)) });
-  go(href("topic", { name: v.topic.trim() }));
+  const topic = v.topic.trim();
+  await change("create-topic", { topic, partitions: Number(v.partitions), replication_factor: Number(v.replicas), config: Object.fromEntries(pairs(v.config)) });
+  return href("topic", { name: topic });
 }));
 
-export const growAction = (topic) => needs("alter", "topic", topic, action("Add partitions", () => ask("Add partitions to " + topic, "Add", [
-  field("New number of partitions", number("partitions", { required: true, placeholder: null }), "It can't shrink again, and keys may map to other partitions afterwards."),
-], (v) => post("alter-topic", { topic, partitions: Number(v.partitions) }))));
+export const growAction = (topic) => needs("alter", "topic", topic, topicAction("Add partitions", topic, (subject) => {
+  const now = store.get("topic/" + topic)?.partitions ?? 0;
+  ask("Add partitions to " + topic, "Add", [
+    field("New number of partitions", number("partitions", { required: true, min: now + 1, placeholder: "now " + now }), "It can't shrink again, and keys may map to other partitions afterwards."),
+  ], async (v) => {
+    await change("alter-topic", { ...subject, partitions: Number(v.partitions) });
+  });
+}));
 
-export const produceAction = (topic) => needs("write", "topic", topic, action("Produce", () => {
-  const written = h("p", { role: "status" }), schemas = schemaFields(topic);
+export const produceAction = (topic) => needs("write", "topic", topic, topicAction("Produce", topic, (subject) => {
+  const schemas = schemaFields(topic);
   ask("Produce a record to " + topic, "Produce", [
     field("Key", input("key", { placeholder: "none" })), schemas.key.element, field("Value", area("value", { rows: 6 })), schemas.value.element,
-    h("label", { class: "check" }, h("input", { type: "checkbox", name: "tombstone" }), " No value: a tombstone"),
-    field("Headers", area("headers", { rows: 2 }), "NAME=VALUE on each line."), field("Partition", number("partition", { min: 0, placeholder: "by key" })), written,
+    checkbox("tombstone", "No value: a tombstone"),
+    field("Headers", area("headers", { rows: 2 }), "NAME=VALUE on each line."), field("Partition", number("partition", { min: 0, placeholder: "by key" })),
   ], async (v) => {
-    put(written, "", () => null);
-    await schemas.loaded;
-    const r = await post("produce", {
-      topic, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
+    const r = await change("produce", {
+      ...subject, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
       key_schema: v.key ? schemas.key.choice() : null, value_schema: v.tombstone ? null : schemas.value.choice(),
-    });
-    put(written, r.partition + "/" + r.offset, () => "Written to partition " + r.partition + " at offset " + r.offset + ".");
-    return true;
-  });
+    }, "The record may have been stored: look for it before you produce it again.");
+    return h("p", {}, "Written to partition " + r.partition + " at offset " + r.offset + ".");
+  }, { ready: schemas.loaded });
+}));
+
+/**
+ * The button that protects a topic against deletion, or ends that.
+ * @param {string} topic
+ */
+export const protectAction = (topic) => needs("alter-configs", "topic", topic, topicAction("Protection", topic, () => {
+  ask("Protection of topic " + topic, "Save", [
+    h("p", {}, "Nobody can delete or empty a protected topic, or change a setting that would delete its records. Its retention and compaction go on."),
+    checkbox("protect", "Protect it against deletion", { checked: isProtected(topic) }),
+  ], ...settingSteps({ kind: "topic", name: topic, saved() {} }, { name: protection, value: protectionOf(topic) }, (v) => String(Boolean(v.protect))));
 }));
 
 /**
@@ -41,37 +70,44 @@ export const produceAction = (topic) => needs("write", "topic", topic, action("P
  * @param {string} topic
  * @param {string} verb
  * @param {string} effect
- * @param {(target: {topic: string, id?: string}) => Promise<unknown>} destroy
+ * @param {() => Promise<import("./dialog.js").Outcome>} destroy
  */
-function confirmByName(topic, verb, effect, destroy) {
-  const id = store.get("topic/" + topic)?.id;
-  ask(verb + ": " + topic, verb, [h("p", {}, effect + " This can't be undone."), field("Type the topic's name to confirm", input("confirm", { required: true }))], (v) => {
-    if (v.confirm.trim() !== topic) throw new Error("That is not the topic's name, which is " + topic + ".");
-    return destroy({ topic, id });
-  });
-}
+const confirmByName = (topic, verb, effect, destroy) => ask(verb + ": " + topic, verb, [
+  h("p", {}, effect + " This can't be undone."),
+  isProtected(topic) && h("p", { class: "note" }, "The topic is protected, so this is refused. End its protection first."),
+  field("Type the topic's name to confirm", input("confirm", { required: true })),
+], async (v) => {
+  if (v.confirm.trim() !== topic) throw new Error("That is not the topic's name, which is " + topic + ".");
+  return destroy();
+});
 
 /** @param {string} topic */
-export const emptyAction = (topic) => needs("delete", "topic", topic, action("Empty topic", () => confirmByName(topic, "Delete all records",
-  "The topic and its settings stay, and new records continue at the next offsets.", (target) => post("empty-topic", target))));
+export const emptyAction = (topic) => needs("delete", "topic", topic, topicAction("Empty topic", topic, (subject) => confirmByName(topic, "Delete all records",
+  "That includes those that arrive until you confirm. The topic and its settings stay, and new records continue at the next offsets.", async () => {
+    await change("empty-topic", subject);
+  })));
 
 /** @param {string} topic */
 export function deleteAction(topic) {
-  const button = action("Delete topic", () => confirmByName(topic, "Delete topic",
-    "Its records, its settings and the offsets of its consumer groups are deleted.", (target) => post("delete-topic", target).then(() => go(href("topics")))));
+  const button = topicAction("Delete topic", topic, (subject) => confirmByName(topic, "Delete topic",
+    "Its records, its settings and the offsets of its consumer groups are deleted.", async () => {
+      await change("delete-topic", subject);
+      return href("topics");
+    }));
   return mayOnCluster("delete") ? button : needs("delete", "topic", topic, button);
 }
 
 /** @param {{topic: string, partition: number, replicas: number[]}} p */
 export const moveAction = ({ topic, partition, replicas }) => action("Move", () => {
+  const id = store.get("topic/" + topic)?.id;
   const nodes = store.all("node/").sort((a, b) => a.node - b.node).map((n) => [n.node, ["node " + n.node, n.rack && "rack " + n.rack, !n.alive && "down"].filter(Boolean).join(", ")]);
   ask("Move " + topic + "/" + partition, "Move", [
     h("p", {}, "New replicas catch up before old ones are removed, so the partition stays available."),
     replicas.map((node, i) => field("Replica " + (i + 1) + (i ? "" : ", the preferred leader"), select("replica" + i, nodes, node))),
   ], async (v) => {
-    await post("move-partition", { topic, partition, replicas: Object.values(v).map(Number) });
-    go(href("operations"));
-  });
+    await change("move-partition", { topic, id, partition, replicas: Object.values(v).map(Number), seen: replicas });
+    return href("operations");
+  }, { edits: true });
 }, "Move " + topic + "/" + partition);
 
 export const browseLink = (topic) => needs("read", "topic", topic, Object.assign(link(href("records", { topic }), "Browse records"), { className: "button primary" }));

@@ -5,7 +5,7 @@ import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFi
 import { get, heading, session } from "./forms.js";
 import { may, mayOnCluster } from "./permissions.js";
 import { settingsCard } from "./settings.js";
-import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction } from "./topic-forms.js";
+import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction, protectAction } from "./topic-forms.js";
 import { trafficCards } from "./topic-traffic.js";
 import { retention, skew } from "./topic-words.js";
 import { tiersCard } from "./tiers.js";
@@ -88,7 +88,7 @@ export function topic(main, query) {
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
   const [total, balance, kept] = [1, 2, 3].map(() => h("span", {}, "–"));
   const config = settingsCard({ kind: "topic", name, saved: readSettings }), traffic = trafficCards(name), tiers = tiersCard(), subjects = topicSchemas(name);
-  const actions = [browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)];
+  const actions = [browseLink(name), produceAction(name), growAction(name), protectAction(name), emptyAction(name), deleteAction(name)];
   const top = heading(name, actions), cards = h("div", { class: "cards" }, traffic.elements, card, tiers.element, config.element);
   let configured = "";
   main.append(top, about, cards);
