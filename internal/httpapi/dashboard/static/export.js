@@ -1,5 +1,6 @@
 import { h, bytes, plural, put, text } from "./dom.js";
-import { ask, field, select } from "./forms.js";
+import { ask } from "./dialog.js";
+import { field, select } from "./forms.js";
 import { facts } from "./parts.js";
 import { absenceNotes, searchEvents } from "./search-stream.js";
 
