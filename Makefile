@@ -162,6 +162,11 @@ test-etcd: prepare build build-etcd ## the system tests of etcd, with the older 
 		./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 20m -v -run '^Test($(ETCD_TESTS))$$' ./test/system || exit; \
 	done
 
+.PHONY: test-libreoffice
+test-libreoffice: ## the console's CSV export, opened in LibreOffice; needs root
+	./test/system/prepare.sh libreoffice-calc-nogui
+	$(TEST) -tags libreoffice -v -run '^TestLibreOffice' ./internal/httpapi/dashboard
+
 .PHONY: test-azure
 test-azure: prepare build build-etcd ## the Azure store, tiering and backups on Azurite; needs npm
 	$(TEST) $(IN_MEMORY) -tags system,azurite -timeout 15m -v -run '^TestAzurite$$' ./internal/storage/objstore ./test/system
@@ -216,7 +221,7 @@ replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must b
 
 # The second tier. The first is .ci/run.
 SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
-	test-differential test-azure test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
+	test-differential test-azure test-libreoffice test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
 	mutations fuzz-planted compat-planted torture-planted
 
 .PHONY: soak

@@ -121,7 +121,7 @@ func managesAccess(b *browser, home string) {
 	for _, user := range []string{"viewer", "leaver"} {
 		b.act("Create user", "user", user, "password", viewerPassword, "password_again", viewerPassword)
 		b.sees("main", user)
-		b.act("Create ACL", "principal", user, "operation", "describe", "resource_type", "cluster")
+		b.act("Create ACL", "principal", "User:"+user, "operation", "describe", "resource_type", "cluster")
 		b.sees("main", "User:"+user)
 	}
 	b.looks("access")

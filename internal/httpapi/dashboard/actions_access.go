@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
+	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
@@ -46,7 +47,12 @@ type userRequest struct {
 }
 
 func setUser(ctx context.Context, c *call, in userRequest) (any, error) {
-	if err := auth.CheckUserName(in.User); err != nil || in.Password == "" {
+	checkName := auth.CheckUserName // an existing user is named exactly as it is listed
+	if !in.Exists {
+		in.User = userinput.UserName(in.User)
+		checkName = userinput.CheckNewUser
+	}
+	if err := checkName(in.User); err != nil || in.Password == "" {
 		return nil, badRequest{cmp.Or(err, errors.New("the password is empty"))}
 	}
 	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
@@ -84,11 +90,17 @@ func deleteUser(ctx context.Context, c *call, in userRequest) (any, error) {
 	})
 }
 
-func createACL(ctx context.Context, c *call, a auth.ACL) (any, error) {
-	if err := a.Validate(); err != nil {
+func createACL(ctx context.Context, c *call, typed auth.ACL) (any, error) {
+	a := userinput.CompleteACL(typed)
+	if err := userinput.CheckACL(a); err != nil {
 		return nil, badRequest{err}
 	}
 	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
+		if err := clientutil.CheckGroupACLs(ctx, client, []auth.ACL{a}); errors.Is(err, userinput.ErrGroupsIgnored) {
+			return badRequest{err}
+		} else if err != nil {
+			return err
+		}
 		results, err := clientutil.CreateACLs(ctx, client, []auth.ACL{a})
 		return cmp.Or(append(results, err)...)
 	})

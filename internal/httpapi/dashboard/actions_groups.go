@@ -27,9 +27,9 @@ type resetRequest struct {
 }
 
 type resetPreview struct {
-	Plan    []clientutil.Reset `json:"plan"`
-	Effects []*clientutil.ResetEffect     `json:"effects"` // of each row of Plan; null if the group has no offset there
-	Version version            `json:"version"`
+	Plan    []clientutil.Reset        `json:"plan"`
+	Effects []*clientutil.ResetEffect `json:"effects"` // of each row of Plan; null if the group has no offset there
+	Version version                   `json:"version"`
 }
 
 // idleGroup returns a group without members, and its offsets. Those of a queue are from clientutil.ShareProgress.
@@ -120,9 +120,9 @@ func previewReset(ctx context.Context, c *call, g clientutil.Group, offsets kadm
 }
 
 func planReset(ctx context.Context, c *call, in resetRequest, committed kadm.OffsetResponses) ([]clientutil.Reset, error) {
-	to, err := clientutil.ParseWhere("to", in.To, c.d.opts.Now())
+	to, err := c.d.parseWhere("to", in.To)
 	if err != nil {
-		return nil, badRequest{err}
+		return nil, err
 	}
 	chosen := map[string][]int32{in.Topic: nil}
 	switch {

@@ -69,6 +69,9 @@ func setQuota(ctx context.Context, c *call, in quotaRequest) (any, error) {
 	if change.Empty() {
 		return nil, badRequest{errors.New("fill in at least one limit")}
 	}
+	if err := change.Check(); err != nil {
+		return nil, badRequest{err}
+	}
 	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
 		if err := in.checkSeen(ctx, adm, change); err != nil {
 			return err

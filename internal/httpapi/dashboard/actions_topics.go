@@ -179,10 +179,16 @@ type produceRequest struct {
 	ValueSchema *schemaChoice `json:"value_schema"`
 }
 
+// written is where a record is stored.
+type written struct {
+	Offset    int64 `json:"offset"`
+	Partition int32 `json:"partition"`
+}
+
 type produceResponse struct {
-	Offset    int64    `json:"offset"`
-	Partition int32    `json:"partition"`
-	Warnings  []string `json:"warnings,omitempty"`
+	written
+	Also     []written `json:"also,omitempty"` // a tombstone goes to each partition that has its key
+	Warnings []string  `json:"warnings,omitempty"`
 }
 
 func bytesOf(text *string) []byte {
@@ -220,24 +226,55 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 			return nil, err
 		}
 	}
-	more := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
-	if in.Partition != nil {
+	var partitions []int32
+	var warning string
+	switch {
+	case in.Partition != nil:
 		if _, exists := t.Partitions[*in.Partition]; !exists {
 			return nil, unknownError{fmt.Errorf("topic %q has no partition %d", in.Topic, *in.Partition)}
 		}
-		r.Partition, more = *in.Partition, append(more, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		partitions = []int32{*in.Partition}
+	case r.Key != nil && r.Value == nil && len(t.Partitions) > 1:
+		if partitions, warning, err = c.tombstonePartitions(ctx, r); err != nil {
+			return nil, err
+		}
 	}
-	if err := c.d.charge(ctx, auth.ProducerByteRate, recordSize(r)); err != nil {
+	all, err := c.write(ctx, r, partitions)
+	if err != nil {
 		return nil, err
 	}
-	client, err := c.d.kafka.open(more...)
+	out := &produceResponse{written: all[0], Also: all[1:], Warnings: c.d.plainTextWarnings(ctx, r, choices)}
+	if warning != "" {
+		out.Warnings = append(out.Warnings, warning)
+	}
+	return out, nil
+}
+
+// write stores a record in each of the partitions, or without any in the one that its key chooses.
+func (c *call) write(ctx context.Context, r *kgo.Record, partitions []int32) (all []written, _ error) {
+	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
+	records := []*kgo.Record{r}
+	if len(partitions) > 0 {
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		records = nil
+	}
+	for _, p := range partitions {
+		records = append(records, &kgo.Record{Topic: r.Topic, Partition: p, Key: r.Key, Value: r.Value, Headers: r.Headers})
+	}
+	if err := c.d.charge(ctx, auth.ProducerByteRate, len(records)*recordSize(r)); err != nil {
+		return nil, err
+	}
+	client, err := c.d.kafka.open(opts...)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	err = client.ProduceSync(ctx, r).FirstErr()
-	if err := c.audit(auth.Topic(in.Topic), fmt.Sprintf("a record at %d/%d", r.Partition, r.Offset), err); err != nil {
-		return nil, err
+	for _, result := range client.ProduceSync(ctx, records...) {
+		stored := result.Record
+		err = cmp.Or(err, c.audit(auth.Topic(r.Topic), fmt.Sprintf("a record at %d/%d", stored.Partition, stored.Offset), result.Err))
 	}
-	return &produceResponse{r.Offset, r.Partition, c.d.plainTextWarnings(ctx, r, choices)}, nil
+	for _, stored := range records {
+		all = append(all, written{Offset: stored.Offset, Partition: stored.Partition})
+	}
+	return all, err
 }

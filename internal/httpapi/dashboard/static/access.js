@@ -56,7 +56,7 @@ export function access(main) {
     field("Principal", input("principal", { required: true, placeholder: "User:alice" })), field("Permission", select("permission", ["allow", "deny"])), field("Operation", select("operation", operations)),
     field("Resource type", select("resource_type", ["topic", "group", "transactional-id", "cluster"])), field("Resource name", input("resource_name"), "* is all. The cluster needs no name."),
     field("The name is", select("pattern", [["literal", "the whole name"], ["prefixed", "a prefix"]])), field("Host", input("host", { value: "*" })),
-  ], save("create-acl", (v) => ({ ...v, principal: v.principal.includes(":") ? v.principal : "User:" + v.principal, ...(v.resource_type === "cluster" && { resource_name: "kafka-cluster" }) })));
+  ], save("create-acl", (v) => v));
   const note = h("div");
   main.append(heading("Access", guarded("Create user", addUser), guarded("Create ACL", addACL)),
     h("section", { class: "card" }, h("h2", {}, "Users"), note, users.element), h("section", { class: "card" }, h("h2", {}, "ACLs"), acls.element));

@@ -60,22 +60,3 @@ export const pairs = (lines) => lines.split(/\r?\n/).filter((l) => l.trim()).map
 
 // heading is a page's title with its actions.
 export const heading = (title, ...actions) => h("div", { class: "heading" }, h("h1", {}, title), h("div", { class: "buttons" }, actions));
-
-// place is a pair of fields for an offset or a time. where turns their values into what the node takes.
-export function place(title, kinds, values = {}) {
-  const kind = select("from", kinds, values.from || kinds[0][0]), at = input("at", { required: true });
-  const wrapper = field("At", at), fit = () => {
-    wrapper.hidden = at.disabled = kind.value !== "offset" && kind.value !== "time";
-    at.placeholder = kind.value === "time" ? "2026-11-21 08:00, or -15m" : "4200, or -10 for the last ten";
-  };
-  at.value = values.at || "";
-  kind.addEventListener("change", fit);
-  fit();
-  return [field(title, kind), wrapper];
-}
-
-export function where({ from, at }) {
-  if (from !== "time") return from === "offset" ? at.trim().replaceAll(",", "") : from;
-  const typed = at.trim(), local = /^\d{4}-\d\d-\d\d/.test(typed) && new Date(typed.replace(" ", "T") + (typed.length === 10 ? "T00:00" : ""));
-  return "@" + (local && !isNaN(local) ? local.getTime() : typed); // the viewer's time zone, not the node's
-}

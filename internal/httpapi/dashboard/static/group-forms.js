@@ -2,8 +2,9 @@ import { h, count, href, plural } from "./dom.js";
 import { Table } from "./table.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
-import { action, field, heading, place, post, select, where } from "./forms.js";
+import { action, field, heading, post, select } from "./forms.js";
 import { needs } from "./permissions.js";
+import { placeFields } from "./place.js";
 
 /** @typedef {"group" | "queue"} Kind */
 /** @typedef {{topic: string, partition: number}} Partition */
@@ -65,20 +66,21 @@ const resetColumns = [
  */
 function reset(kind, group, offsets) {
   const topics = [...new Set(offsets.map((o) => o.topic))];
+  const place = placeFields("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]);
   /** @param {import("./dialog.js").Values} v */
   async function preview(v) {
     const [topic, partition] = v.partitions.split("/");
-    const to = where({ from: v.from, at: v.at });
+    const { where: to, words } = await place.read();
     /** @type {{plan: Reset[], effects: (Effect | null)[], version: string}} */
     const { plan, effects, version } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to });
     const table = new Table({ caption: "Preview", key: partitionName, columns: resetColumns });
     table.set(plan.map((r, i) => ({ ...r, effect: effects[i] })));
-    return { plan: { plan, version }, verb: "Reset", content: table.element };
+    return { plan: { plan, version }, verb: "Reset", content: [words && h("p", {}, `To ${words}:`), table.element] };
   }
   ask(`Reset the offsets of ${group}`, "Preview", [
     kind === "queue" && h("p", {}, "All jobs from the new offsets on are delivered again, also the finished ones. Delivery counts and retry delays start again."),
     field("Partitions", select("partitions", [["", "all of the group"], ...topics.map((t) => [t, `all of ${t}`]), ...offsets.map(partitionName)])),
-    place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]),
+    place.elements,
   ], async (_, { plan }) => {
     await change("reset-group", { group, ...plan });
   }, { preview });

@@ -41,10 +41,9 @@ async function understand(from, at) {
 export function placeFields(title, kinds, values = {}) {
   const kind = select("from", kinds, values.from || kinds[0][0]);
   const at = input("at", { required: true, value: values.at });
-  const understood = h("small", { class: "understood", "aria-live": "polite" });
+  const understood = h("p", { class: "understood", "aria-live": "polite" });
   const wrapper = field("At", at);
   wrapper.classList.add("place");
-  wrapper.append(understood);
   let revision = 0;
   /** @type {number | undefined} */
   let timer;
@@ -58,6 +57,7 @@ export function placeFields(title, kinds, values = {}) {
       if (mine !== revision) return;
       text(understood, words);
       at.ariaInvalid = refused ? "true" : null;
+      understood.classList.toggle("problem", refused);
     };
     try {
       const place = await understand(kind.value, at.value);
@@ -83,7 +83,7 @@ export function placeFields(title, kinds, values = {}) {
   at.addEventListener("input", noteEdit);
   noteEdit();
   return {
-    elements: [field(title, kind), wrapper],
+    elements: [field(title, kind), wrapper, understood],
     read,
     /**
      * Replaces a text by the instant that it stands for, unless the viewer has typed another meanwhile.

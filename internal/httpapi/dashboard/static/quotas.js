@@ -62,7 +62,7 @@ export function quotas(main) {
       !q && h("div", { class: "columns" }, field("User", input("user")), field("Client id", input("client_id")), field("IP address", input("ip"))),
       limits.map((l) => field(l.title, input(l.name, { value: q?.limits[l.name], placeholder: "not set" }), l.hint)),
     ], (v, { changed }) => {
-      const quota = q ?? { user: v.user.trim(), client_id: v.client_id.trim(), ip: v.ip.trim(), limits: {} };
+      const quota = q ?? { user: v.user, client_id: v.client_id, ip: v.ip, limits: {} };
       return save(quota, limits.filter(({ name }) => changed.includes(name)).map(({ name }) => [name, v[name]]));
     }, { edits: true });
   }

@@ -1,4 +1,4 @@
-import { h, put, badge, bytes, count, href, plural, span, text } from "./dom.js";
+import { h, put, badge, bytes, count, href, plural, span } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { asOf, cutNote } from "./parts.js";
 import { field, go, heading, input, select, valuesOf } from "./forms.js";
@@ -40,11 +40,11 @@ export function records(main, query) {
 // searchForm leads to the address of what it says. So does Export, which then saves that search.
 function searchForm(topic, q) {
   const partitions = store.get("topic/" + topic)?.partitions || 0, hint = "text, or /regexp/";
-  const place = placeFields("From", starts, q), problem = h("p", { class: "problem", role: "alert" });
+  const place = placeFields("From", starts, q), noExport = h("p", { class: "problem", role: "alert" }, "An export has only records that exist. Under From, choose where it begins.");
   const addressOf = (values) => href("records", Object.entries({ topic, ...values }).filter(([, v]) => v));
   const withValues = (use) => async (e) => {
     e.preventDefault();
-    text(problem, "");
+    noExport.remove();
     const values = valuesOf(form), start = await place.read().catch(() => null); // its field shows the problem
     const wanted = form.isConnected && !document.querySelector("dialog[open]"); // not after leaving, or a second time
     if (start && wanted) use({ ...values, at: start.at }, start);
@@ -55,11 +55,11 @@ function searchForm(topic, q) {
     field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
     place.elements, field("Isolation level", select("isolation", [["", "committed"], ["read_uncommitted", "uncommitted"]], q.isolation === "read_uncommitted" ? q.isolation : "")),
     h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
-    h("button", { type: "submit", class: "primary" }, "Search"), problem);
+    h("button", { type: "submit", class: "primary" }, "Search"));
   const searched = addressOf({ ...valuesOf(form), at: "" });
   // An export changes nothing, so a read-only console has it too.
   const exportButton = h("button", { type: "button", "data-action": "Export", onclick: withValues((values, start) => {
-    if (values.from === "end") return text(problem, "An export has only records that exist. Under From, choose where it begins.");
+    if (values.from === "end") return form.append(noExport);
     const unchanged = addressOf({ ...values, at: "" }) === searched && (values.at ?? null) === new URLSearchParams(location.search).get("at");
     if (!unchanged) go(addressOf(values));
     askExport(request(topic, values, start), start.words ?? "the beginning");

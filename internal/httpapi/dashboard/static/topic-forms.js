@@ -50,7 +50,8 @@ export const produceAction = (topic) => needs("write", "topic", topic, topicActi
       ...subject, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
       key_schema: v.key ? schemas.key.choice() : null, value_schema: v.tombstone ? null : schemas.value.choice(),
     }, "The record may have been stored: look for it before you produce it again.");
-    return h("p", {}, "Written to partition " + r.partition + " at offset " + r.offset + ".");
+    const places = [r, ...(r.also || [])].map((at) => "to partition " + at.partition + " at offset " + at.offset);
+    return h("div", {}, h("p", {}, "Written " + places.join(", and ") + "."), r.warnings?.map((line) => h("p", { class: "note" }, line)));
   }, { ready: schemas.loaded });
 }));
 
