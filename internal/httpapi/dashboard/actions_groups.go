@@ -27,9 +27,9 @@ type resetRequest struct {
 }
 
 type resetPreview struct {
-	Plan    []clientutil.Reset `json:"plan"`
-	Effects []*clientutil.ResetEffect     `json:"effects"` // of each row of Plan; null if the group has no offset there
-	Version version            `json:"version"`
+	Plan    []clientutil.Reset        `json:"plan"`
+	Effects []*clientutil.ResetEffect `json:"effects"` // of each row of Plan; null if the group has no offset there
+	Version version                   `json:"version"`
 }
 
 // idleGroup returns a group without members, and its offsets. Those of a queue are from clientutil.ShareProgress.
