@@ -4,6 +4,7 @@ package lag
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,16 +71,35 @@ func (m *Monitor) Run(ctx context.Context) {
 		<-ctx.Done()
 	}
 	previous := new(round)
-	for pause := minPause; pace.Sleep(ctx, pause) == nil; {
+	pause := minPause
+	var measured []*coordinator.Coordinator
+	for m.awaitRound(ctx, pause, measured) == nil {
 		began := time.Now()
 		r := m.newRound(previous)
-		for _, c := range m.opts.Groups.All() {
+		coordinators := m.opts.Groups.All()
+		for _, c := range coordinators {
 			r.measure(ctx, readersOf(ctx, c))
 		}
 		r.publish()
 		previous = r
 		pause = min(max(pauseFactor*time.Since(began), minPause), maxPause)
+		if !slices.Equal(coordinators, measured) { // a new one may still have been loading
+			pause = minPause
+		}
+		measured = coordinators
 	}
+}
+
+// awaitRound ends a long pause early if the coordinators are no longer the measured ones, because the groups of a new
+// one have no verdict.
+func (m *Monitor) awaitRound(ctx context.Context, pause time.Duration, measured []*coordinator.Coordinator) error {
+	for ; pause > 0; pause -= minPause {
+		err := pace.Sleep(ctx, min(pause, minPause))
+		if err != nil || !slices.Equal(m.opts.Groups.All(), measured) {
+			return err
+		}
+	}
+	return nil
 }
 
 func readersOf(ctx context.Context, c *coordinator.Coordinator) []group.Reader {

@@ -90,6 +90,7 @@ func (a *answer) observeShare(o *progress.Observation) {
 	o.Position = a.End - a.Records
 	o.Done = max(o.Position-a.Start, 0)
 	o.Uncommitted = a.Unstarted
+	o.Lost = a.Lost
 	o.Unproven = a.Unstarted && a.Before > 0
 	if o.Subscribed {
 		o.Held = min(a.Held, o.Lag)

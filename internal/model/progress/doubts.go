@@ -77,6 +77,7 @@ func (t *topic) verifyKeepingUp() {
 func (t *topic) judgeUnsubscribed() {
 	r := &t.report
 	r.Abandoned = !t.active
+	r.Suspect = false
 	if t.active && r.Verdict == Stalled {
 		r.withdraw("no member reads " + r.Name + " any more, and records wait there")
 	}
@@ -86,5 +87,6 @@ func (r *Topic) withdraw(why string) {
 	r.Verdict, r.Why = Unknown, why
 	r.Partition, r.Member = nil, ""
 	r.Seconds = 0
+	r.Stalls = nil
 	r.Blocked, r.Unassigned = false, false
 }

@@ -3,6 +3,8 @@ package progress
 import (
 	"math"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // Observation is where a group is in a partition.
@@ -36,6 +38,8 @@ type Observation struct {
 	Age       time.Duration // of that record, by its timestamp
 	Expiring  bool
 	Deleted   bool // the records after Position are gone
+
+	Lost share.Losses
 }
 
 // impossible says that the group has committed an offset that it cannot have read up to.
@@ -75,6 +79,7 @@ type partition struct {
 	mayWait  time.Duration // the longest that a waiting record may have been there
 	gap      Gap
 	origin   int64 // the last Position, except for the times without a member: those may be a slow rebalance
+	stalled  bool  // by the last judgement
 
 	// beyond is about the time in which the present commit was beyond the end.
 	beyond struct {
@@ -88,6 +93,8 @@ type partition struct {
 type pace struct {
 	stuck time.Time // since when a record has waited at Position
 	busy  time.Time // when it last moved while it was behind
+	// suspectUntil is set if an old record waited at the first observation, until the group moves.
+	suspectUntil time.Time
 
 	// In a lap, the group reads up to what was the end when the lap began.
 	goal                 int64
@@ -102,7 +109,29 @@ func newPartition(now time.Time, o Observation, added bool) *partition {
 	if !added {
 		p.origin = o.End
 	}
+	if o.Waiting {
+		p.inheritWait(now)
+	}
 	return p
+}
+
+// inheritWait takes over a wait that began before the first observation. A timestamp alone proves none, because
+// producers set it.
+func (p *partition) inheritWait(now time.Time) {
+	p.stuck = now.Add(-min(p.Age, p.Idle))
+	if p.Age < minStall {
+		return
+	}
+	p.suspectUntil = now.Add(minStall)
+	if p.Idle > 0 { // the last commit may have been a step through a backlog
+		p.busy = now.Add(-p.Idle)
+	}
+}
+
+// miss notes a round without a response from the leader. An election neither shortens a wait nor ends a stall.
+func (p *partition) miss(o Observation) {
+	p.Missing = true
+	p.stalled = p.stalled && o.Committed == p.Committed
 }
 
 func newPace(now time.Time, o Observation) pace {
@@ -134,6 +163,9 @@ func (p *partition) observe(now time.Time, o Observation, interval time.Duration
 	if advanced && p.behind {
 		p.busy = now
 	}
+	if advanced || !o.Waiting {
+		p.suspectUntil = time.Time{}
+	}
 	p.observeAge(now)
 	p.gap = Gap{From: o.Position, To: o.End - o.Lag}
 	if !o.Waiting {
@@ -160,11 +192,16 @@ func (p *partition) staysImpossible() bool {
 	return p.beyondEnd() || p.impossible() && p.beyond.lasting
 }
 
-func (p *partition) observeAge(now time.Time) {
-	oldest := p.End
+// oldest returns the offset of the first record that the group has not finished, or the end.
+func (p *partition) oldest() int64 {
 	if p.Waiting || p.Held > 0 {
-		oldest = p.End - p.Lag - p.Done
+		return p.End - p.Lag - p.Done
 	}
+	return p.End
+}
+
+func (p *partition) observeAge(now time.Time) {
+	oldest := p.oldest()
 	p.arrivals.observe(now, oldest, p.End)
 	p.Age = p.arrivals.age(now, oldest, p.Age)
 	p.mayWait = 0

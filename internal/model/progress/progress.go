@@ -8,6 +8,9 @@
 // No verdict has a threshold in records, because a lag of 10,000 is nothing for one group and a day's work for another.
 // A partition is behind if the group takes longer than its commit interval to reach what was the end. A trend counts
 // once it exceeds what one commit can change.
+//
+// A tracker begins anew when a group's coordinator moves. It takes over a wait as far as both the record's timestamp and
+// the last commit show it, so a stall is reported at once. If only the timestamp shows it, the report is a suspect.
 package progress
 
 import (
@@ -18,6 +21,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/trend"
 	"github.com/raftsman/raftsman/internal/base/units"
+	"github.com/raftsman/raftsman/internal/model/share"
 )
 
 // Verdict is how a group is doing.
@@ -40,7 +44,8 @@ func (v Verdict) rank() int {
 type Topic struct {
 	Name       string  `json:"topic"`
 	Verdict    Verdict `json:"verdict"`
-	LagSeconds float64 `json:"lag_seconds"` // for how long the oldest unread record has waited
+	LagSeconds float64 `json:"lag_seconds"`   // for how long the oldest unread record has waited
+	Lag        int64   `json:"lag,omitempty"` // in records
 	// Seconds is for how long the group has been stalled, or in how long it will have caught up.
 	Seconds float64 `json:"seconds,omitempty"`
 	// Partition is the one at fault, if the group is behind. Member is assigned to it, or empty.
@@ -48,6 +53,10 @@ type Topic struct {
 	Member    string `json:"member,omitempty"` // its id
 	// Why explains Unknown.
 	Why string `json:"why,omitempty"`
+	// Suspect says that the group may be stalled, but its coordinator has not observed it for long enough.
+	Suspect bool `json:"suspect,omitempty"`
+	// Lost are the jobs that a share group has lost.
+	Lost share.Losses `json:"lost,omitzero"`
 	// Expiring counts the partitions in which retention is about to delete unread records.
 	// Deleted counts those in which some are gone.
 	Expiring int `json:"expiring_partitions,omitempty"`
@@ -68,6 +77,15 @@ type Topic struct {
 	// Only on request: the lag in records and in seconds, and the latter for each partition that has some.
 	History trend.History     `json:"history,omitempty"`
 	Ages    map[int32]float64 `json:"ages,omitempty"`
+	// Stalls are all stalled partitions, in order. They also come only on request.
+	Stalls []Stall `json:"stalls,omitempty"`
+}
+
+// Stall is a partition in which a group makes no progress.
+type Stall struct {
+	Partition int32   `json:"partition"`
+	Offset    int64   `json:"offset"` // of the record at which it is stuck
+	Seconds   float64 `json:"seconds"`
 }
 
 // Impossible is a committed offset that the group cannot have reached by reading.

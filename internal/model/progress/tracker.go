@@ -90,7 +90,9 @@ func (tr *Tracker) Reports(details bool) (all []Topic) {
 	for _, name := range slices.Sorted(maps.Keys(tr.topics)) {
 		t := tr.topics[name]
 		r := t.report
-		if details {
+		if !details {
+			r.Stalls = nil
+		} else {
 			r.History, r.Ages = slices.Clone(t.lags.History()), make(map[int32]float64)
 			for index, p := range t.partitions {
 				if !p.Missing {
@@ -117,15 +119,15 @@ func (t *topic) observe(now time.Time, name string, observed []Observation, comm
 		t.subscribed, t.waiting, t.waits = subscribed, time.Time{}, [8]time.Duration{} // a time without members is no interval
 	}
 	t.active = slices.ContainsFunc(observed, func(o Observation) bool { return o.Active })
-	var lag int64
 	var moved, waiting bool
 	interval := t.interval()
 	for _, o := range observed {
 		p := before[o.Partition]
 		if o.Missing {
 			r.Verdict, r.Why = Unknown, "a partition's leader has not reported its end"
-			if p != nil { // an election must not shorten a wait
-				p.Missing = true
+			if p != nil {
+				p.miss(o)
+				r.Lost = r.Lost.Plus(p.Lost)
 				t.partitions[o.Partition] = p
 			}
 			continue
@@ -135,7 +137,6 @@ func (t *topic) observe(now time.Time, name string, observed []Observation, comm
 		}
 		moved = p.observe(now, o, interval) || moved
 		waiting = waiting || o.Waiting
-		lag += p.Lag + p.Earlier
 		t.partitions[o.Partition] = p
 		r.add(p)
 	}
@@ -143,7 +144,7 @@ func (t *topic) observe(now time.Time, name string, observed []Observation, comm
 		r = Topic{Name: name, Verdict: Unknown, Why: "it has committed no offsets"}
 		t.decide(now, "")
 	} else if r.Verdict != Unknown {
-		t.lags.Add(now, trend.Values{float64(lag), r.LagSeconds}, limit)
+		t.lags.Add(now, trend.Values{float64(r.Lag), r.LagSeconds}, limit)
 	}
 	if moved && !t.waiting.IsZero() {
 		t.waits = [8]time.Duration(append(t.waits[1:], now.Sub(t.waiting)))
@@ -164,7 +165,9 @@ func since(began, now time.Time, waiting, moved bool) time.Time {
 
 // add counts a partition in everything but the verdict.
 func (r *Topic) add(p *partition) {
+	r.Lag += p.Lag + p.Earlier
 	r.LagSeconds = max(r.LagSeconds, p.Age.Seconds())
+	r.Lost = r.Lost.Plus(p.Lost)
 	if p.Deleted {
 		r.Deleted++
 	} else if p.Expiring && p.behind {
@@ -181,11 +184,31 @@ func (r *Topic) add(p *partition) {
 	}
 }
 
-// judge completes the report. busy says when each member last worked on a backlog: a consumer often finishes
-// what it has fetched of one partition before it begins the next, which is then not stalled.
+// findStalls adds the stalled partitions to the report, and returns the worst or nil. busy says when each member last
+// worked on a backlog: a consumer often finishes what it has fetched of one partition before it begins the next, which
+// is then not stalled.
+func (t *topic) findStalls(now time.Time, busy map[string]time.Time) (worst *partition) {
+	r := &t.report
+	limit := max(2*t.interval(), minStall)
+	for _, p := range t.partitions {
+		if !p.Missing {
+			p.stalled = p.stuckFor(now) >= limit && now.Sub(busy[p.Member]) >= limit
+		}
+		r.Suspect = r.Suspect || !p.stalled && now.Before(p.suspectUntil)
+		if p.stalled {
+			r.Stalls = append(r.Stalls, Stall{Partition: p.Partition, Offset: p.oldest(), Seconds: now.Sub(p.stuck).Seconds()})
+			worst = worse(worst, p, func(p *partition) int64 { return int64(now.Sub(p.stuck)) })
+		}
+	}
+	slices.SortFunc(r.Stalls, func(a, b Stall) int { return cmp.Compare(a.Partition, b.Partition) })
+	return worst
+}
+
+// judge completes the report.
 func (t *topic) judge(now time.Time, busy map[string]time.Time) {
-	r, patience := &t.report, max(2*t.interval(), minStall)
-	var stalled, furthest, growing *partition
+	r := &t.report
+	stalled := t.findStalls(now, busy)
+	var furthest, growing *partition
 	var lag, growth, written int64
 	for _, p := range t.partitions {
 		if p.Missing {
@@ -193,9 +216,6 @@ func (t *topic) judge(now time.Time, busy map[string]time.Time) {
 		}
 		if !p.judged && r.Verdict != Unknown {
 			r.Verdict, r.Why = Unknown, measuring
-		}
-		if p.stuckFor(now) >= patience && now.Sub(busy[p.Member]) >= patience {
-			stalled = worse(stalled, p, func(p *partition) int64 { return int64(now.Sub(p.stuck)) })
 		}
 		lag += p.Earlier
 		if p.behind && !p.beyondEnd() {
