@@ -8,7 +8,7 @@
 //	GET /api/dashboard/state     the same, once
 //	GET /api/dashboard/figures   what this node measures of itself, for the other nodes
 //	GET /api/dashboard/offsets   ?topic=NAME: where its partitions begin and end
-//	GET /api/dashboard/groups    consumer groups with their lag
+//	GET /api/dashboard/groups    a page of the groups and queues, the most urgent first: see group_query.go
 //	GET /api/dashboard/group     ?name=NAME: one of them, with members and partitions
 //	GET /api/dashboard/records   ?topic=NAME&partition=N&count=N&isolation=read_uncommitted: a topic's last records
 //	                             ?topic=NAME&count=N&dead_letters_of=GROUP: a group's last dead letters in it
@@ -23,7 +23,7 @@
 //	GET /api/dashboard/subjects  ?topic=NAME: whether the registry has schemas for its keys and values
 //	GET /api/dashboard/session   who the viewer is, and whether actions are offered
 //	GET /api/dashboard/access    users and ACLs
-//	GET /api/dashboard/topics    the state of the viewer's topics, without the cluster's
+//	GET /api/dashboard/topics    the state of the viewer's topics, without the cluster's; ?topic=NAME: its partitions
 //	GET /api/dashboard/counts    how many records each topic holds
 //	GET /api/dashboard/clients   the same as GET /clients
 //	GET /api/dashboard/quotas    all quotas
@@ -46,13 +46,15 @@
 // # What it claims
 //
 // Each message says when it was made, each node's figures say when they were
-// measured, and why there are none since. Nothing that is old is shown as new.
+// measured, and why there are none since. Nothing that is old is shown as new. A table follows the source of its rows
+// (static/table.js), and calls a list empty only if that source was read just now, and whole.
 //
 // # Non-obvious
 //
 //   - One function creates all elements from text, and the Content-Security-Policy requires trusted
 //     types, so records cannot become markup.
-//   - Tables are paged, so that the browser's search and screen readers work.
+//   - Tables are paged, so that the browser's search and screen readers work. The node pages the groups, because
+//     their lag is costly.
 //   - A search uses single Fetch requests, because a consumer would buffer a response from every
 //     leader. It ends with its HTTP request.
 //   - Each node keeps its own history for the charts. Constant polling would cost the square of the

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,11 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/model/progress"
 )
 
-const (
-	maxOffsets = 5000 // partitions of a topic whose offsets are asked for
-	maxGroups  = 1000 // that are listed
-	maxLags    = 200  // groups whose lag is asked for
-)
+const maxOffsets = 5000 // partitions of a topic whose offsets are asked for
 
 // Offsets are where a topic's partitions begin and end; null: its leader can't tell.
 type Offsets struct {
@@ -59,92 +54,6 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (Offsets, error) 
 	return o, nil
 }
 
-// Group is a consumer group in a list.
-type Group struct {
-	Name         string   `json:"group"`
-	State        string   `json:"state"`
-	ProtocolType string   `json:"protocol_type"`
-	GroupType    string   `json:"group_type"` // classic, consumer or share; empty if it was not described
-	Coordinator  int32    `json:"coordinator"`
-	Members      *int     `json:"members"`
-	Partitions   *int     `json:"partitions"` // of the topics that it reads
-	Lag          *int64   `json:"lag"`        // of those partitions whose lag is known
-	Unknown      int      `json:"unknown"`    // partitions whose lag is not
-	Topics       []string `json:"topics,omitempty"`
-
-	// Progress sums up the reports that the viewer sees.
-	Progress *progress.Summary `json:"progress,omitempty"`
-	Reports  []progress.Topic  `json:"topic_progress,omitempty"`
-}
-
-// Groups are all groups, by name.
-type Groups struct {
-	At     int64   `json:"at"`
-	Total  int     `json:"total"`
-	Groups []Group `json:"groups"`
-	Cut    string  `json:"cut,omitempty"` // what is left out
-	Failed string  `json:"failed,omitempty"`
-}
-
-func (k *kafkaSide) groups(ctx context.Context) (any, error) {
-	adm, err := k.admin()
-	if err != nil {
-		return nil, err
-	}
-	var reports map[string][]progress.Topic
-	var asking sync.WaitGroup
-	asking.Go(func() { reports = clientutil.AllProgress(ctx, k.client) })
-	listed, err := clientutil.ListGroups(ctx, k.client)
-	asking.Wait()
-	if err != nil && len(listed) == 0 {
-		return nil, fmt.Errorf("list groups: %w", err)
-	}
-	all := Groups{At: k.now().UnixMilli(), Total: len(listed), Groups: []Group{}}
-	if err != nil {
-		all.Failed = "Groups are missing from this list: " + err.Error()
-	}
-	for _, g := range listed.Sorted() {
-		if len(all.Groups) < maxGroups {
-			all.Groups = append(all.Groups, Group{Name: g.Group, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator, Reports: reports[g.Group]})
-		}
-	}
-	known := all.Groups[:min(len(all.Groups), maxLags)]
-	if len(known) < len(listed) {
-		all.Cut = fmt.Sprintf("lag is shown of the first %d groups, and %d of %d are listed", len(known), len(all.Groups), len(listed))
-	}
-	if len(known) == 0 {
-		return all, nil
-	}
-	names := make([]string, len(known))
-	for i, g := range known {
-		names[i] = g.Name
-	}
-	details, err := describeGroups(ctx, adm, names, func(g clientutil.Group) []progress.Topic { return reports[g.Name] })
-	if err != nil {
-		return nil, err
-	}
-	for i := range known {
-		g := &known[i]
-		d, ok := details[g.Name]
-		if !ok {
-			continue
-		}
-		members, partitions, lag := len(d.Members), len(d.Offsets), int64(0)
-		g.State, g.GroupType, g.Members, g.Partitions, g.Lag = d.State, d.GroupType, &members, &partitions, &lag
-		for _, o := range d.Offsets {
-			if !slices.Contains(g.Topics, o.Topic) {
-				g.Topics = append(g.Topics, o.Topic)
-			}
-			if o.Lag == nil {
-				g.Unknown++
-			} else {
-				lag += *o.Lag
-			}
-		}
-	}
-	return all, nil
-}
-
 // GroupDetails are a group with its members and offsets: what raftsman group
 // describe says.
 type GroupDetails struct {
@@ -162,6 +71,8 @@ type GroupDetails struct {
 	Progress   *progress.Summary            `json:"progress,omitempty"`
 	LagSeconds map[string]map[int32]float64 `json:"lag_seconds,omitempty"` // by topic and partition
 	Points     []LagPoint                   `json:"points,omitempty"`
+	Stalls     map[string][]progress.Stall  `json:"stalls,omitempty"` // by topic
+	Suspect    bool                         `json:"suspect,omitempty"`
 	reports    []progress.Topic
 
 	// Of a share group. Queue adds up the offsets that the viewer sees.

@@ -37,8 +37,12 @@ func (d *Dashboard) routes() *http.ServeMux {
 	d.loginRoutes(mux)
 	data("/api/dashboard/clients", d.listClients)
 	data("/api/dashboard/quotas", d.quotas)
-	data("/api/dashboard/topics", d.shared(func(*http.Request) (string, question, error) {
-		return "topics", func(context.Context, *kafkaSide) (any, error) { return d.topicState(), nil }, nil
+	data("/api/dashboard/topics", d.shared(func(r *http.Request) (string, question, error) {
+		only := r.URL.Query().Get("topic")
+		if len(only) > maxName {
+			return "", nil, errors.New("topic: it is too long for a name")
+		}
+		return "topics " + only, func(context.Context, *kafkaSide) (any, error) { return d.topicState(only), nil }, nil
 	}))
 	data("/api/dashboard/counts", d.shared(func(*http.Request) (string, question, error) {
 		return "counts", func(ctx context.Context, k *kafkaSide) (any, error) { return k.counts(ctx, d.opts.Look().View) }, nil
@@ -87,9 +91,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 		}
 		return "offsets " + topic, func(ctx context.Context, k *kafkaSide) (any, error) { return k.offsets(ctx, topic) }, nil
 	}))
-	data("/api/dashboard/groups", d.shared(func(*http.Request) (string, question, error) {
-		return "groups", func(ctx context.Context, k *kafkaSide) (any, error) { return k.groups(ctx) }, nil
-	}))
+	data("/api/dashboard/groups", d.listGroups)
 	data("/api/dashboard/group", d.shared(func(r *http.Request) (string, question, error) {
 		name := r.URL.Query().Get("name")
 		if len(name) > maxName {
@@ -176,12 +178,17 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 		case errors.As(err, &unknown):
 			refuse(w, http.StatusNotFound, err.Error(), "")
 		case err != nil:
-			w.Header().Set("Retry-After", "2")
-			refuse(w, http.StatusServiceUnavailable, err.Error(), "raftsman cluster health says what is wrong")
+			unavailable(w, err)
 		default:
 			reply(w, http.StatusOK, d.viewer(r.Context()).reduce(value))
 		}
 	}
+}
+
+// unavailable refuses a request that the cluster could not answer.
+func unavailable(w http.ResponseWriter, err error) {
+	w.Header().Set("Retry-After", "2")
+	refuse(w, http.StatusServiceUnavailable, err.Error(), "raftsman cluster health says what is wrong")
 }
 
 // place returns a place in a pool, or nil. The request's context ends when it has to give way.

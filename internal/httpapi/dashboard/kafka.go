@@ -91,6 +91,13 @@ func (k *kafkaSide) ask(ctx context.Context, key string, q question) (any, error
 	}
 }
 
+// askFor is ask for a caller that uses the answer, which it must not change.
+func askFor[T any](ctx context.Context, k *kafkaSide, key string, find func(context.Context) (T, error)) (T, error) {
+	value, err := k.ask(ctx, key, func(ctx context.Context, _ *kafkaSide) (any, error) { return find(ctx) })
+	answer, _ := value.(T)
+	return answer, err
+}
+
 func finished(a *kept) bool {
 	select {
 	case <-a.ready:

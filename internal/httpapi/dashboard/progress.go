@@ -29,8 +29,13 @@ func (v *viewer) progress(all []progress.Topic) []progress.Topic {
 // setProgress completes a viewer's copy of a group.
 func (g *GroupDetails) setProgress(topics []progress.Topic) {
 	g.Progress, g.LagSeconds = progress.Summarize(topics), make(map[string]map[int32]float64)
+	g.Stalls = make(map[string][]progress.Stall)
 	for _, t := range topics {
 		g.LagSeconds[t.Name] = t.Ages
+		g.Suspect = g.Suspect || t.Suspect
+		if len(t.Stalls) > 0 && g.Progress.Verdict == progress.Stalled {
+			g.Stalls[t.Name] = t.Stalls
+		}
 	}
 	for age, step := range trend.Points {
 		p, measured := LagPoint{At: time.UnixMilli(g.At).Add(-age).UnixMilli(), Step: step.Milliseconds()}, false

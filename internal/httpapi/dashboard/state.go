@@ -11,6 +11,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/kafka/backend"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 const (
@@ -31,6 +33,9 @@ type Look struct {
 	HealthFor func(*health.Reader) health.Report
 	health.Snapshot
 }
+
+// detached says that the node's copy of the metadata may lack changes.
+func (l Look) detached() bool { return !l.EtcdThere || l.View.Source != cluster.SourceEtcd }
 
 // Overview is the cluster in numbers: those of raftsman cluster status.
 type Overview struct {
@@ -55,6 +60,9 @@ type Overview struct {
 	Paused          bool       `json:"rebalance_paused"`
 	Shown           int        `json:"partitions_shown"`
 	Health          healthText `json:"health"`
+
+	Detached         bool `json:"detached,omitempty"`          // see Look.detached
+	DeletionDisabled bool `json:"deletion_disabled,omitempty"` // for all topics
 }
 
 // healthText is a health.Report without what changes each second.
@@ -77,6 +85,8 @@ type TopicRow struct {
 	Bytes           int64             `json:"bytes"` // of one replica of each partition, about
 
 	MirrorState cluster.MirrorTopicState `json:"mirror_state,omitempty"` // empty once it is promoted
+	Internal    bool                     `json:"internal,omitempty"`     // only the nodes write to it
+	Protected   bool                     `json:"protected,omitempty"`    // against deletion and trimming
 }
 
 // OpRow is an operation with what people want to know of it.
@@ -111,39 +121,14 @@ func build(l Look, version string, loads map[int32]Load, wins []Win) items {
 	if l.View.Meta != nil {
 		o.Epoch = l.View.Meta.Epoch
 	}
-	cleanup := cmp.Or(l.View.Configs[l.Health.Node].Config["log.cleanup.policy"], l.View.Configs[0].Config["log.cleanup.policy"], "delete")
-	topics := make(map[string]*TopicRow, l.View.Topics.Len())
-	for name, t := range l.View.Topics.All() {
-		topics[name] = &TopicRow{Name: name, ID: t.ID, Partitions: t.Partitions, Replication: t.ReplicationFactor, Config: t.Config}
-		topics[name].Cleanup = cmp.Or(t.Config["cleanup.policy"], cleanup)
-		if t.Mirror.Active() {
-			topics[name].MirrorState = t.Mirror.State
-		}
-	}
-	for i := range l.Partitions {
-		p := &l.Partitions[i]
-		t := topics[p.Topic]
-		t.Bytes += p.Bytes
-		if p.Leader < 0 {
-			o.Leaderless++
-			t.Leaderless++
-		}
-		if len(p.InSync) < len(p.Replicas) {
-			o.UnderReplicated++
-			t.UnderReplicated++
-		}
-		if p.Moving {
-			o.Moving++
-			t.Moving++
-		}
-	}
-	rows := shown(l.Partitions)
-	o.Shown = len(rows)
-	for _, p := range rows {
-		s.put("p/"+p.Topic+"/"+strconv.Itoa(int(p.Partition)), p)
-	}
-	for name, t := range topics {
+	o.Detached = l.detached()
+	o.DeletionDisabled = l.View.CheckDeletionEnabled(0) != nil || l.View.CheckDeletionEnabled(l.Health.Node) != nil
+	o.Shown = s.putPartitions(l.Partitions)
+	for name, t := range topicRows(l) {
 		s.put("topic/"+name, t)
+		o.Leaderless += t.Leaderless
+		o.UnderReplicated += t.UnderReplicated
+		o.Moving += t.Moving
 	}
 	for _, n := range l.Nodes {
 		s.put("node/"+strconv.Itoa(int(n.Node.Node)), n)
@@ -161,6 +146,47 @@ func build(l Look, version string, loads map[int32]Load, wins []Win) items {
 	s.put("cluster", o)
 	s.put("winners", wins)
 	return s
+}
+
+// topicRows returns all topics by their names.
+func topicRows(l Look) map[string]*TopicRow {
+	cleanup := cmp.Or(l.View.Configs[l.Health.Node].Config["log.cleanup.policy"], l.View.Configs[0].Config["log.cleanup.policy"], "delete")
+	topics := make(map[string]*TopicRow, l.View.Topics.Len())
+	for name, t := range l.View.Topics.All() {
+		topics[name] = &TopicRow{
+			Name: name, ID: t.ID, Partitions: t.Partitions, Replication: t.ReplicationFactor, Config: t.Config,
+			Cleanup:   cmp.Or(t.Config["cleanup.policy"], cleanup),
+			Internal:  backend.InternalTopic(name) || config.IsRegistry(name, t.Config),
+			Protected: config.Protected(t.Config),
+		}
+		if t.Mirror.Active() {
+			topics[name].MirrorState = t.Mirror.State
+		}
+	}
+	for i := range l.Partitions {
+		p := &l.Partitions[i]
+		t := topics[p.Topic]
+		t.Bytes += p.Bytes
+		if p.Leader < 0 {
+			t.Leaderless++
+		}
+		if len(p.InSync) < len(p.Replicas) {
+			t.UnderReplicated++
+		}
+		if p.Moving {
+			t.Moving++
+		}
+	}
+	return topics
+}
+
+// putPartitions adds the partitions that are shown, and returns their number.
+func (s items) putPartitions(all []health.Partition) int {
+	rows := shown(all)
+	for _, p := range rows {
+		s.put("p/"+p.Topic+"/"+strconv.Itoa(int(p.Partition)), p)
+	}
+	return len(rows)
 }
 
 // shown are the partitions that a state holds: all, or those with a problem and as

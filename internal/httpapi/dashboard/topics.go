@@ -3,12 +3,13 @@ package dashboard
 import (
 	"context"
 	"errors"
-	"maps"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
 // recordCounts are the numbers of offsets that topics hold. A topic whose count is not known is missing.
@@ -50,16 +51,34 @@ const topicStateEvery = 2 * time.Second
 
 // topicState is the state for viewers who may not describe the cluster: only topics and partitions.
 type topicState struct {
-	message message // without items
-	items   items
+	message    message            // without items
+	items      items              // without partitions
+	partitions []health.Partition // all: they are limited for each viewer
 }
 
-func (d *Dashboard) topicState() topicState {
+// topicState has the partitions of one topic, or with "" of all.
+func (d *Dashboard) topicState(only string) topicState {
 	look := d.opts.Look()
-	all := build(look, "", nil, nil)
-	maps.DeleteFunc(all, func(key string, _ []byte) bool {
-		return !strings.HasPrefix(key, "topic/") && !strings.HasPrefix(key, "p/")
-	})
-	all.put("cluster", map[string]any{"node": d.opts.Node(), "cluster": look.Name})
-	return topicState{message{Reset: true, Now: d.opts.Now().UnixMilli(), Within: topicStateEvery.Milliseconds(), Page: d.page}, all}
+	s := topicState{
+		message:    message{Reset: true, Now: d.opts.Now().UnixMilli(), Within: topicStateEvery.Milliseconds(), Page: d.page},
+		items:      make(items),
+		partitions: look.Partitions,
+	}
+	if only != "" {
+		s.partitions = slices.DeleteFunc(slices.Clone(s.partitions), func(p health.Partition) bool { return p.Topic != only })
+		return s
+	}
+	for name, row := range topicRows(look) {
+		s.items.put("topic/"+name, row)
+	}
+	s.items.put("cluster", map[string]any{"node": d.opts.Node(), "cluster": look.Name, "detached": look.detached()})
+	return s
+}
+
+func (v *viewer) topicState(s topicState) message {
+	visible := v.items(s.items)
+	hidden := func(p health.Partition) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) }
+	visible.putPartitions(slices.DeleteFunc(slices.Clone(s.partitions), hidden))
+	s.message.Set = whole(visible)
+	return s.message
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/delivery/redrive"
-	"github.com/raftsman/raftsman/internal/model/progress"
 	"github.com/raftsman/raftsman/internal/security/access"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -129,6 +128,7 @@ func (v *viewer) items(all items) items {
 			visible[key] = value
 		case json.Unmarshal(value, &row) == nil:
 			row.Config, row.Cleanup = nil, ""
+			row.Protected = false
 			visible.put(key, row)
 		}
 	}
@@ -139,8 +139,7 @@ func (v *viewer) items(all items) items {
 func (v *viewer) reduce(answer any) any {
 	switch a := answer.(type) {
 	case topicState:
-		a.message.Set = whole(v.items(a.items))
-		return a.message
+		return v.topicState(a)
 	case topicTraffic:
 		return v.traffic(a)
 	case redrive.Result:
@@ -149,24 +148,9 @@ func (v *viewer) reduce(answer any) any {
 		return visibleTopics(v, a)
 	case []clientutil.Transaction:
 		return v.transactions(a)
-	case Groups:
-		if listed := len(a.Groups); !v.sees(auth.Describe, auth.Cluster()) {
-			a.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(g Group) bool { return !v.sees(auth.Describe, auth.Group(g.Name)) })
-			a.Total -= listed - len(a.Groups)
-		}
-		a.Groups = slices.Clone(a.Groups)
-		for i, g := range a.Groups {
-			a.Groups[i].Topics = slices.DeleteFunc(slices.Clone(g.Topics), func(topic string) bool { return !v.sees(auth.Describe, auth.Topic(topic)) })
-			a.Groups[i].Reports = v.progress(g.Reports)
-			a.Groups[i].Progress = progress.Summarize(a.Groups[i].Reports)
-			if !v.sees(auth.Describe, auth.Group(g.Name)) { // ListGroups tells no more
-				a.Groups[i] = Group{Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator}
-			}
-		}
-		return a
 	case *GroupDetails:
 		details := *a
-		details.Offsets = slices.DeleteFunc(slices.Clone(a.Offsets), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
+		details.Offsets = v.positions(a.Offsets)
 		details.Members = slices.Clone(a.Members)
 		for i := range details.Members {
 			m := &details.Members[i]
@@ -180,6 +164,11 @@ func (v *viewer) reduce(answer any) any {
 		return &details
 	}
 	return answer
+}
+
+// positions returns a copy without the topics that the viewer may not describe.
+func (v *viewer) positions(all []clientutil.Position) []clientutil.Position {
+	return slices.DeleteFunc(slices.Clone(all), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
 }
 
 // visibleTopics returns a copy of a map by topic, without those that the viewer may not describe.

@@ -104,7 +104,7 @@ func testConsoleTraffic(t *testing.T, s *secured) {
 		{stranger, "rates", of.topic, of.topic},
 		{stranger, "node-traffic", of.topic, of.topic},
 		{stranger, "node-traffic?topic=" + of.topic, "secret-writer", "writer"},
-		{stranger, "groups", `{"topic":"` + of.topic + `","verdict"`, `"topic":"` + of.topic},
+		{stranger, "groups?filter=" + of.group, `"topics":["` + of.topic + `"]`, `"` + of.topic},
 		{stranger, "group?name=" + of.group, `"points"`, `"points"`},
 		{describer, "traffic?topic=" + of.topic, "secret-writer", "secret-writer"},
 	} {
