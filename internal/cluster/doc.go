@@ -31,7 +31,7 @@
 //	mirrors/<name>                 Mirror; the controller completes partial puts (mirrors_typed.go)
 //	users/<name>, acls/<id>,
 //	quotas/<entity>                auth.User, auth.ACL and auth.Limits: see View.Policy
-//	logouts/<token id>             auth.Logout: a token that was withdrawn before its expiry
+//	logouts/<token id>             auth.Logout: a token that was withdrawn before its expiry, or a password's logout
 //	security                       Security
 //
 // Keys this version does not know (config/…, or a later version's) are kept in

@@ -164,7 +164,7 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
 		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession, BuiltInCA: n.cfg.credentials.BuiltIn(),
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log, Board: n.cfg.board,
-		OnDeny: n.keyring.Disconnect, Quotas: n.quotas, Clients: n.clients,
+		OnDeny: n.keyring.Disconnect, Quotas: n.quotas, Clients: n.clients, LogOut: n.store.LogOut,
 	}
 	if opts.MappingRules, err = pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
 		return err
@@ -182,7 +182,6 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 		}
 		if o.ConsoleClientID != "" {
 			opts.SignOn = oauth.NewClient(oauth.ClientConfig{ID: o.ConsoleClientID, SecretFile: o.ConsoleSecretFile, Scopes: o.ConsoleScopes}, opts.Tokens)
-			opts.LogOut = n.store.LogOut
 		}
 		n.start(ctx, part{"token keys", loop(opts.Tokens.Run)})
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/security/access"
 	"github.com/raftsman/raftsman/internal/security/auth"
@@ -58,13 +59,16 @@ func (d *Dashboard) login(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// passwordLogoutTimeout is short, because the browser forgets the password only afterwards.
+const passwordLogoutTimeout = 3 * time.Second
+
 type logoutResponse struct {
 	Provider string `json:"provider,omitempty"` // where the browser can end its session with the provider
 	Warning  string `json:"warning,omitempty"`
 }
 
-// logout withdraws the token of a single sign-on. For other logins it only writes to the audit log: a
-// browser sends the password with each request, until forgetPassword.
+// logout withdraws the token of a single sign-on. For a password it notifies the user's consoles on all nodes: a
+// browser sends that with each request, until forgetPassword.
 func (d *Dashboard) logout(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		Console access.Console `json:"console"`
@@ -77,17 +81,24 @@ func (d *Dashboard) logout(w http.ResponseWriter, r *http.Request) {
 	var err error
 	c := d.call(r)
 	w.Header().Set("Content-Type", "application/json")
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout) // the user may close the tab
+	defer cancel()
+	var remains string
 	if h := d.httpAccess(); h.SignedOn(r) {
 		// The browser deletes the token at once, however long etcd and the provider take.
 		h.ForgetSignOn(w, r, in.Console)
 		w.Header().Set("X-Accel-Buffering", "no")
-		_ = http.NewResponseController(w).Flush()                                             // the token is withdrawn also if the client has gone
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), actionTimeout) // the user may close the tab
-		defer cancel()
+		_ = http.NewResponseController(w).Flush() // the token is withdrawn also if the client has gone
 		out.Provider, err = h.SignOff(ctx, r, in.Console, &c.caller)
+		remains = "This browser has deleted its token, but a copy of it would be valid until it expires: "
+	} else if c.caller.Mechanism == auth.Plain {
+		storing, stop := context.WithTimeout(ctx, passwordLogoutTimeout)
+		defer stop()
+		err = d.opts.Gate.LogOutPassword(storing, &c.caller)
+		remains = "If you have logged in to other nodes' consoles, close the browser, because they were not notified: "
 	}
 	if err != nil {
-		out.Warning = "This browser has deleted its token, but a copy of it would be valid until it expires: " + c.audit(auth.Cluster(), "", err).Error()
+		out.Warning = remains + c.audit(auth.Cluster(), "", err).Error()
 	} else {
 		d.opts.Gate.ChangedRoutinely(&c.caller, c.name, auth.Cluster())
 	}

@@ -15,6 +15,8 @@ type Session struct {
 	CanLogOut  bool   `json:"can_log_out,omitempty"` // the viewer has logged in with a password, or by single sign-on
 	SignOn     bool   `json:"sign_on,omitempty"`     // the node offers single sign-on
 	SignedOn   bool   `json:"signed_on,omitempty"`   // and the viewer has used it
+	// Logout identifies the latest logout of a viewer with a password. The page ends a login that began before it.
+	Logout string `json:"logout,omitempty"`
 	// Cluster are the viewer's permissions on the cluster.
 	Cluster   []auth.Operation `json:"cluster_operations"`
 	MayCreate bool             `json:"may_create_topics"`
@@ -24,6 +26,9 @@ func (d *Dashboard) session(w http.ResponseWriter, r *http.Request) {
 	v := d.viewer(r.Context())
 	s := Session{ReadOnly: d.withheld(r), Restricted: !v.sees(auth.Describe, auth.Cluster()), SignOn: d.httpAccess().SignsOn(), SignedOn: d.httpAccess().SignedOn(r)}
 	s.CanLogOut = s.SignedOn || v.caller.Mechanism == auth.Plain
+	if v.caller.Mechanism == auth.Plain {
+		s.Logout = v.gate.PasswordLogout(&v.caller)
+	}
 	s.Cluster = v.operations(auth.Cluster())
 	s.MayCreate = v.sees(auth.Create, auth.Cluster()) || v.gate.GrantedSome(&v.caller, auth.Create, auth.TopicType)
 	if d.opts.Gate != nil {

@@ -75,8 +75,9 @@ type Options struct {
 	Clients *fair.Table
 	// Quotas limit the connections that clients make to gateways. It may be nil.
 	Quotas *quota.Limiter
-	// SignOn logs browsers in. It may be nil. If not, it needs Tokens, and LogOut to add to Policy's logouts.
+	// SignOn logs browsers in. It may be nil. If not, it needs Tokens.
 	SignOn *oauth.Client
+	// LogOut adds to Policy's logouts. The console needs it.
 	LogOut func(ctx context.Context, token string, l auth.Logout, now time.Time) error
 
 	Tokens     *oauth.Verifier       // nil: no OAUTHBEARER

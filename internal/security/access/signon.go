@@ -53,10 +53,11 @@ func (c Console) text() string {
 // SignsOn reports whether the console offers single sign-on.
 func (h HTTP) SignsOn() bool { return h.Gate != nil && h.Gate.opts.SignOn != nil }
 
-// ChallengeFor returns WWW-Authenticate for a refused request. With single sign-on the console has a
-// login page, so its own requests must not make the browser ask for a password.
+// ChallengeFor returns WWW-Authenticate for a refused request. The console's own requests must not make the browser
+// ask for a password if it has a login page for single sign-on, or has to say that a password is no longer valid.
 func (h HTTP) ChallengeFor(r *http.Request) string {
-	if h.SignsOn() && r.Header.Get("Sec-Fetch-Site") == "same-origin" && r.Header.Get("Sec-Fetch-Mode") != "navigate" {
+	fromConsole := r.Header.Get("Sec-Fetch-Site") == "same-origin" && r.Header.Get("Sec-Fetch-Mode") != "navigate"
+	if fromConsole && (h.SignsOn() || r.Header.Get("Authorization") != "") {
 		return `Bearer realm="raftsman"`
 	}
 	return Challenge

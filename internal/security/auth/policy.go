@@ -11,7 +11,7 @@ import (
 type Policy struct {
 	Users  map[string]User
 	Quotas map[Entity]Limits
-	// Logouts are the withdrawn tokens, by Caller.Token.
+	// Logouts are the withdrawn tokens, by Caller.Token, and the latest logout of each user with a password.
 	Logouts map[string]Logout
 
 	acls       []ACL // sorted, without duplicates
