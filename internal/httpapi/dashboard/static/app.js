@@ -1,5 +1,5 @@
 import { h, badge, href, plain, put, span, text, time } from "./dom.js";
-import { connect, disconnect, onChange, onLink, pollTopics, store, watch } from "./store.js";
+import { connect, disconnect, forgetFollowers, onChange, onLink, Poll, pollTopics, store, watch } from "./store.js";
 import { overview } from "./overview.js";
 import { node, nodes } from "./nodes.js";
 import { partitions, topic, topics } from "./topics.js";
@@ -17,7 +17,12 @@ import { clients } from "./clients.js";
 import { mirror, mirrors } from "./mirrors.js";
 import { schemas, subject } from "./schemas.js";
 import { finishLogin, loginPage, logOut } from "./login.js";
-import { logins, root } from "./request.js";
+import { addressHasPassword, forgetPassword, loggedOutElsewhere, noteLogout, reloadWithoutPassword, resumeLogin } from "./password-login.js";
+import { home, logins, root } from "./request.js";
+
+if (addressHasPassword()) await new Promise(reloadWithoutPassword); // this page goes no further
+// A page that the browser has kept for Back may be that of a login that has ended.
+addEventListener("pageshow", (e) => e.persisted && session.can_log_out && reloadWithoutPassword());
 
 // Relative links would change their meaning with the page's path.
 document.querySelector(".brand").href = href("");
@@ -25,11 +30,12 @@ document.querySelector("link[rel=icon]").href = href("static/icon.svg");
 
 let refusal = null; // why the viewer has to log in
 logins.addEventListener("needed", (e) => {
-  session.sign_on = true;
+  session.sign_on ||= !session.principal; // only with single sign-on is the page served without a login
   refusal = e.detail;
 });
 const loginProblem = await finishLogin();
 await startSession();
+const withPassword = session.can_log_out && !session.signed_on;
 
 const clusterPages = { "": overview, nodes, node, partitions, operations, clients, access, mirrors, mirror };
 const pages = { topics, topic, records, groups, group, queues, queue, transactions, schemas, subject, ...(!session.restricted && clusterPages), ...(mayOnCluster("describe-configs") && { quotas }) };
@@ -49,6 +55,7 @@ function open(focus) {
   if (view && view.end) view.end();
   view = null;
   main.replaceChildren();
+  forgetFollowers();
   forgetPermissions();
   const name = location.pathname.slice(root.length).replace(/^ui\/?/, "").replace(/\/$/, "") || tabs[0][0];
   for (const a of $("nav").children) {
@@ -121,8 +128,9 @@ function tellLink() {
     put(banner, "outdated" + store.outdated, () => ["This page is older than the node that serves it. ", h("button", { type: "button", onclick: () => location.reload() }, "Reload")]);
   } else if (store.known) {
     banner.hidden = false;
-    put(banner, "lost" + store.reason + store.heard, () => [
-      h("b", {}, "No connection to node " + store.cluster.node + ". "), "Everything below is as it was at " + time(store.clock) + ", ", h("b", { id: "age" }), " ago. ", store.reason + " ",
+    put(banner, "lost" + store.reason + store.refused + store.heard, () => [
+      h("b", {}, store.refused ? "Node " + store.cluster.node + " refuses this login. " : "No connection to node " + store.cluster.node + ". "),
+      "Everything below is as it was at " + time(store.clock) + ", ", h("b", { id: "age" }), " ago. ", store.reason + " ",
       others().length > 0 && ["Other nodes: ", others()],
     ]);
     text($("age"), span(store.age));
@@ -150,6 +158,7 @@ function others() {
 
 const otherTabs = new BroadcastChannel("logout " + root);
 otherTabs.onmessage = () => clearPage("You are logged out");
+let loginWatch = null;
 
 /**
  * @param {string} title
@@ -161,27 +170,35 @@ function clearPage(title, problem, provider) {
   view?.end?.();
   view = null;
   disconnect();
+  loginWatch?.end();
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   for (const id of ["nav", "link", "health", "login", "logout", "help", "banner", "foot"]) $(id).hidden = true;
   tabs.length = 0;
-  onpopstate = () => location.reload();
+  onpopstate = reloadWithoutPassword;
   document.title = "raftsman";
   document.documentElement.dataset.link = "closed";
   main.replaceChildren(loginPage(title, problem, provider));
-  document.querySelector(".brand").href = root;
+  document.querySelector(".brand").href = home;
 }
 
-logins.addEventListener("needed", () => closed || clearPage("Your login has ended"));
+// endLogin clears all tabs of this origin, and then calls end, which makes the browser forget the login.
+function endLogin(end) {
+  clearPage("Logging out …");
+  otherTabs.postMessage(null);
+  end().then((out) => clearPage("You are logged out", out?.warning, out?.provider),
+    (err) => clearPage("You are still logged in", err.message + (session.signed_on ? " Reload the page, and log out again." : " Close the browser to log out.")));
+}
+
+logins.addEventListener("needed", (e) => {
+  if (closed) return;
+  if (withPassword) noteLogout();
+  clearPage("Your login has ended", withPassword ? session.principal + " was deleted or blocked, or has another password now. The node says: " + e.detail : e.detail);
+});
 $("login").hidden = !session.sign_on || session.can_log_out;
 $("login").addEventListener("click", () => clearPage("Log in"));
 $("logout").hidden = !session.can_log_out;
 $("logout").title = "Logged in as " + session.principal;
-$("logout").addEventListener("click", () => {
-  clearPage("Logging out …");
-  otherTabs.postMessage(null);
-  logOut().then((out) => clearPage("You are logged out", out.warning, out.provider),
-    (err) => clearPage("You are still logged in", err.message + (session.signed_on ? " Reload the page, and log out again." : " Close the browser to log out.")));
-});
+$("logout").addEventListener("click", () => endLogin(logOut));
 
 // Dark and light.
 
@@ -237,7 +254,10 @@ function step(by) {
 
 if (refusal !== null || loginProblem) {
   clearPage("Log in", loginProblem || (refusal.includes("no credentials") ? "" : refusal));
+} else if (withPassword && !resumeLogin(session)) {
+  endLogin(forgetPassword);
 } else {
+  if (withPassword) loginWatch = new Poll("/api/dashboard/session", null, 3000, (p) => p.value && loggedOutElsewhere(p.value) && endLogin(forgetPassword));
   open(false);
   tellLink();
   if (session.restricted) pollTopics();

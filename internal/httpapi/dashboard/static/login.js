@@ -1,5 +1,6 @@
 import { h, text } from "./dom.js";
 import { post, session } from "./forms.js";
+import { forgetPassword } from "./password-login.js";
 import { home, root } from "./request.js";
 
 /** Takes the code that the identity provider has sent the browser back with. Returns why that failed, or "". */
@@ -34,8 +35,8 @@ export function loginPage(title, problem, provider) {
     }
   };
   const ways = session.sign_on
-    ? [h("button", { type: "button", id: "sign-on", class: "primary", onclick: signOn }, "Log in with single sign-on"), h("a", { href: `${root}?password` }, "Log in with a password")]
-    : h("a", { href: root }, "Log in again");
+    ? [h("button", { type: "button", id: "sign-on", class: "primary", onclick: signOn }, "Log in with single sign-on"), h("a", { href: `${home}?password` }, "Log in with a password")]
+    : h("a", { href: home }, "Log in again");
   return h("section", { class: "card login" }, h("h1", {}, title), said, ways, provider && h("a", { href: provider }, "Log out of the identity provider too"));
 }
 
@@ -45,12 +46,7 @@ export function loginPage(title, problem, provider) {
  */
 export async function logOut() {
   if (session.signed_on) return post("logout", { console: home });
-  await post("logout", {});
-  return new Promise((resolve, reject) => {
-    // Unlike fetch, this replaces the browser's cached login, and shows no prompt when the node refuses it.
-    const request = new XMLHttpRequest();
-    request.open("GET", `${home}ui/forget-password`, true, "logged-out", "none");
-    request.onloadend = () => (request.status === 401 ? resolve({}) : reject(new Error("The node does not respond.")));
-    request.send();
-  });
+  const out = await post("logout", {});
+  await forgetPassword();
+  return out;
 }

@@ -1,5 +1,6 @@
 import { h, put, bytes, count, link, href, plural, rate, seconds, time, text } from "./dom.js";
 import { store } from "./store.js";
+import { attentionCard } from "./attention.js";
 import { chartCard } from "./chart-card.js";
 import { Table } from "./table.js";
 import { findings, health, nodeColumns, nodeLink, nodeRows } from "./parts.js";
@@ -21,8 +22,10 @@ export function overview(main) {
   const drawn = chartCard("Throughput and latency", "Averages of the responding nodes", charts);
   const nodes = new Table({ caption: "Nodes", columns: nodeColumns, key: (n) => String(n.node) });
   const winners = h("section", { class: "card" });
+  const attention = attentionCard();
   nodes.mark = (n) => (n.alive ? "" : "bad");
-  main.append(h("h1", { class: "unseen" }, "Overview"), status, tiles, drawn.element,
+  nodes.follow(store.under(""), nodeRows);
+  main.append(h("h1", { class: "unseen" }, "Overview"), status, attention.element, tiles, drawn.element,
     h("section", { class: "card" }, h("h2", {}, link(href("nodes"), "Nodes")), nodes.element), winners);
   return {
     title: "Overview",
@@ -39,15 +42,14 @@ export function overview(main) {
         tile("Operations", count(c.operations), c.rebalance_paused ? "rebalancing is paused" : "running or waiting", c.rebalance_paused ? "warn" : "", href("operations")),
         tile("etcd", c.etcd_there ? "reachable" : "unreachable", c.source === "etcd" ? "node " + c.node + "’s view" : "from node " + c.node + "’s disk", c.etcd_there ? "" : "warn"),
       ]);
-      nodes.set(nodeRows());
       drawn.set(store.points);
       const terms = store.get("winners") || [];
       put(winners, JSON.stringify([terms, c.winner]), () => [
         h("h2", {}, "Controllers"),
         h("p", { class: "dim" }, "The controller places and moves replicas. These are the terms that the responding nodes have seen since they started, newest first."),
         terms.length ? h("ol", { class: "winners" }, terms.map((w, i) => h("li", { "data-revision": w.revision }, nodeLink(w.node), " ",
-          h("span", {}, (w.before ? "before " : "since ") + time(w.seen)), i > 0 && h("span", { class: "dim" }, " until " + time(terms[i - 1].seen)),
-          h("span", { class: "dim" }, " revision " + count(w.revision))))) : h("p", { class: "none" }, "No controller has been seen yet."),
+          h("span", { class: "nowrap" }, (w.before ? "before " : "since ") + time(w.seen)), " ", i > 0 && [h("span", { class: "dim nowrap" }, "until " + time(terms[i - 1].seen)), " "],
+          h("span", { class: "dim nowrap" }, "revision " + count(w.revision))))) : h("p", { class: "none" }, "No controller has been seen yet."),
       ]);
     },
     tick() {
@@ -55,7 +57,10 @@ export function overview(main) {
       drawn.set(store.points);
       nodes.draw();
     },
-    end: drawn.end,
+    end() {
+      drawn.end();
+      attention.end();
+    },
   };
 }
 

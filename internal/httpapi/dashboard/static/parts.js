@@ -12,9 +12,9 @@ export const health = (state) => badge("health " + severity[state], state);
 
 // findings are what is wrong, with what to do.
 export function findings(list) {
-  if (!list.length) return h("p", { class: "none" }, "Nothing is wrong.");
+  if (!list.length) return h("p", { class: "none" }, "Nothing is wrong with the nodes and partitions.");
   return h("ul", { class: "findings" }, list.map((f) => h("li", { class: severity[f.severity], "data-kind": f.kind },
-    h("p", {}, badge(severity[f.severity], f.severity), " ", f.what, f.since && h("span", { class: "dim" }, " – since " + time(f.since))),
+    h("p", {}, badge(severity[f.severity], f.severity), " ", f.what, f.since && [" ", h("span", { class: "dim nowrap" }, "– since " + time(f.since))]),
     f.do && h("p", { class: "do" }, f.do))));
 }
 

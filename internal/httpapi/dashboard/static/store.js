@@ -2,6 +2,12 @@ import { home, request } from "./request.js";
 
 // The store holds what the node said last, and knows how old that is.
 
+/**
+ * A Source is what a table follows: a Poll, or some items of the store. value is the last answer, or null. error says
+ * why there is no newer one, and gap why it may lack something. listen calls a function whenever any of them changes.
+ * @typedef {{value: any, error: string, gap?: string, pending?: boolean, listen: (f: () => void) => void}} Source
+ */
+
 const lateBy = 2000; // ms that a message may be late before the page says so
 const renewAfter = 8000; // ms without a message after which the connection is made anew
 const afterRefusal = 30000; // ms until a refused request is made again
@@ -15,6 +21,7 @@ export const store = {
   outdated: false, // the node serves another page than this one
   connected: false,
   reason: "", // why not
+  refused: false, // the node responds, but not to this viewer
   heard: 0, // performance.now() of the last message
   clock: 0, // the node's clock in it
   within: 1000,
@@ -35,7 +42,35 @@ export const store = {
     for (const [key, value] of this.items) if (key.startsWith(prefix)) found.push(value);
     return found;
   },
+  /**
+   * Returns the values whose keys have a prefix as a Source, which notifies until the page changes.
+   * @param {string} prefix
+   * @returns {Source}
+   */
+  under: (prefix) => ({
+    get value() { return store.all(prefix); },
+    get error() { return storeError(); },
+    get gap() { return storeGap(); },
+    listen: (f) => followers.push({ prefix, f }),
+  }),
 };
+
+const storeError = () => (store.live ? "" : store.reason || "the node does not respond");
+const storeGap = () => (store.cluster?.detached ? "Node " + store.cluster.node + " cannot reach the cluster’s metadata, so it shows its last copy." : "");
+
+let followers = [];
+let condition = ""; // of the store, as the followers know it
+
+// forgetFollowers is called when a page ends.
+export function forgetFollowers() { followers = []; }
+
+// notify calls the followers of the keys that changed (null: all).
+function notify(changed) {
+  const before = condition;
+  condition = storeError() + storeGap();
+  const keys = changed && condition === before ? [...changed] : null;
+  for (const { prefix, f } of followers) if (!keys || keys.some((key) => key.startsWith(prefix))) f();
+}
 
 const listeners = new Set();
 
@@ -69,6 +104,10 @@ function take(m) {
   store.clock = m.now;
   store.within = m.within;
   store.seq = m.seq;
+  store.connected = true;
+  store.refused = false;
+  store.reason = "";
+  notify(changed);
   for (const f of listeners) f(changed);
 }
 
@@ -87,8 +126,6 @@ export function connect() {
   mine.onmessage = (e) => {
     const was = store.live;
     take(JSON.parse(e.data));
-    store.connected = true;
-    store.reason = "";
     if (!was) tellLink();
   };
   mine.onerror = () => {
@@ -119,6 +156,7 @@ export function disconnect() {
   source?.close();
   source = null;
   topics?.end();
+  forgetFollowers();
   store.items.clear();
   store.heard = 0;
 }
@@ -128,8 +166,10 @@ async function explain() {
   try {
     const answer = await request("/api/dashboard/state");
     if (!answer.ok) store.reason = (await answer.json()).error || "";
-    if (refused(answer) && source) return void (retry = setTimeout(explain, afterRefusal));
+    store.refused = refused(answer);
+    if (store.refused && source) return void (retry = setTimeout(explain, afterRefusal));
   } catch {
+    store.refused = false;
     store.reason = "";
   }
   if (source) connect();
@@ -142,16 +182,20 @@ export function watch() {
       store.connected = false;
       connect();
     }
+    notify(new Set());
     tellLink();
   }, 500);
 }
 
-// Poll asks for something again and again while a view shows it.
+// Poll asks for something again and again while a view shows it. It is a Source.
 export class Poll {
   constructor(path, query, every, then, paused) {
-    this.url = path + (query ? "?" + new URLSearchParams(query) : "");
+    this.path = path;
+    this.query = query || {};
+    this.choice = {}; // see choose
+    this.pending = false; // value is the answer to an earlier choice
     this.every = every;
-    this.then = then;
+    this.listeners = then ? [then] : [];
     this.value = null; // the last good answer
     this.at = 0; // performance.now() of it
     this.error = ""; // why there is no newer one
@@ -161,31 +205,49 @@ export class Poll {
     this.timer = setTimeout(() => this.ask()); // after the view has been made
   }
 
+  listen(f) { this.listeners.push(f); }
+
+  // choose replaces the part of the query that the viewer chooses, such as a filter.
+  choose(choice) {
+    this.choice = choice;
+    this.pending = true;
+    this.refresh();
+  }
+
   async ask() {
     const stop = new AbortController();
     this.stop = stop;
     const limit = setTimeout(() => stop.abort(), 8000);
-    let pause = this.every;
-    try {
-      if (!this.paused && !document.hidden) {
-        const answer = await request(this.url, { signal: stop.signal });
-        if (refused(answer)) pause = afterRefusal;
-        const value = await answer.json();
-        if (answer.ok) {
-          this.value = value;
-          this.at = performance.now();
-          this.error = "";
-        } else {
-          this.error = value.error || "the node responded with " + answer.status;
-        }
-      }
-    } catch {
-      if (stop === this.stop) this.error = "the node does not respond";
-    }
+    const answer = this.paused || document.hidden ? null : await this.fetch(stop.signal);
     clearTimeout(limit);
     if (this.ended || stop !== this.stop) return;
-    this.timer = setTimeout(() => this.ask(), pause);
-    this.then(this);
+    if (answer) this.take(answer);
+    this.timer = setTimeout(() => this.ask(), answer?.refused ? afterRefusal : this.every);
+    for (const f of this.listeners) f(this);
+  }
+
+  // fetch returns a value or an error.
+  async fetch(signal) {
+    const query = String(new URLSearchParams({ ...this.query, ...this.choice }));
+    try {
+      const answer = await request(this.path + (query && "?" + query), { signal });
+      if (answer.ok) return { value: await answer.json() };
+      const said = await answer.json().catch(() => ({}));
+      return { error: said.error || said.message || "the node responded with " + answer.status, refused: refused(answer) };
+    } catch {
+      return { error: "the node does not respond" };
+    }
+  }
+
+  take({ value, error = "" }) {
+    this.error = error;
+    if (!error) {
+      this.value = value;
+      this.at = performance.now();
+    } else if (this.pending) {
+      this.value = null;
+    }
+    this.pending = false;
   }
 
   // refresh asks now, instead of at the next turn.

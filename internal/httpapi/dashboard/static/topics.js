@@ -1,7 +1,8 @@
-import { h, put, badge, bytes, count, href, link, rate, text } from "./dom.js";
+import { h, put, badge, bytes, count, href, link, plural, rate, text } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFilter } from "./parts.js";
+import { attentionCard } from "./attention.js";
 import { get, heading, session } from "./forms.js";
 import { may, mayOnCluster } from "./permissions.js";
 import { settingsCard } from "./settings.js";
@@ -16,7 +17,28 @@ export const topicLink = (name) => link(href("topic", { name }), name);
 // topicState names what is wrong with a topic's partitions.
 function topicState(t) {
   const troubles = [["bad", t.leaderless, " without a leader"], ["warn", t.under_replicated, " under-replicated"], ["info", t.moving, " moving"]].filter(([, n]) => n);
-  return troubles.length ? h("span", { class: "chips" }, troubles.map(([kind, n, what]) => badge(kind + " wraps", count(n) + what))) : badge("ok", "in sync");
+  return troubles.length ? h("span", { class: "chips" }, troubles.map(([kind, n, what]) => badge(kind, count(n) + what))) : badge("ok", "in sync");
+}
+
+// topicMarks say what kind of topic it is.
+const topicMarks = (t) => [t.mirror_state && badge("info", t.mirror_state), t.internal && badge("plain", "internal"), t.protected && badge("info", "protected")];
+
+const topicKind = (t) => [t.mirror_state, t.internal && "internal", t.protected && "protected"].filter(Boolean).join(" ");
+
+function protection(t) {
+  if (t.internal) return "Internal: only the nodes write to it";
+  if (t.protected) return badge("info wraps", "protected against deletion");
+  if (store.cluster.deletion_disabled) return "The cluster deletes no topics";
+  return t.cleanup_policy ? "None" : "–"; // without the permission to see its settings
+}
+
+// topicActions leaves out those that the node would refuse because of the topic's kind.
+function topicActions(t) {
+  const { name } = t, writable = !t.internal && !t.mirror_state, deletable = !t.internal && !t.protected;
+  return [
+    browseLink(name), writable && [produceAction(name), growAction(name)],
+    deletable && [writable && emptyAction(name), !store.cluster.deletion_disabled && deleteAction(name)],
+  ];
 }
 
 const countNote = () => h("p", { class: "dim" }, "Records are counted by offset, so a compacted or transactional topic holds fewer. Sizes are those of one replica, without tiered storage.");
@@ -30,11 +52,11 @@ export function topics(main) {
     return { title, num: true, wide, class: "offsets", value, show: (t) => write(value(t)) };
   };
   const table = new Table({
-    caption: "Topics", key: (t) => t.name, filter: (t) => t.name + " " + (t.cleanup_policy || ""), empty: session.restricted ? "There are no topics that you may see." : "There are no topics yet.",
+    caption: "Topics", key: (t) => t.name, filter: (t) => [t.name, t.cleanup_policy, topicKind(t)].join(" "), sort: [1, true],
+    empty: session.restricted ? "There are no topics that you may see." : "There are no topics yet.",
     mark: (t) => (t.leaderless ? "bad" : t.under_replicated ? "warn" : ""),
     columns: [
-      { title: "Topic", main: true, value: (t) => t.name, sign: (t) => t.mirror_state,
-        show: (t) => h("span", {}, topicLink(t.name), t.mirror_state && badge("info", t.mirror_state), t.name.startsWith("__") && badge("plain", "internal")) },
+      { title: "Topic", main: true, value: (t) => t.name, sign: topicKind, show: (t) => h("span", {}, topicLink(t.name), topicMarks(t)) },
       { title: "State", value: (t) => t.leaderless * 1e12 + t.under_replicated * 1e6 + t.moving, show: topicState },
       rateColumn("Records/s", 0, rate, false), rateColumn("In/s", 1, bytes, true), rateColumn("Out/s", 2, bytes, true),
       { title: "Records", num: true, wide: true, class: "offsets", value: (t) => counts.get(t.name), show: (t) => count(counts.get(t.name)) },
@@ -45,7 +67,9 @@ export function topics(main) {
     ],
   });
   const note = h("div");
-  main.append(heading("Topics", createAction()), h("section", { class: "card" }, note, table.element), countNote());
+  const attention = session.restricted ? attentionCard() : null; // this is their first page
+  table.follow(store.under("topic/"));
+  main.append(heading("Topics", createAction()), attention?.element ?? "", h("section", { class: "card" }, note, table.element), countNote());
   const polls = [new Poll("/api/dashboard/counts", null, 5000, (p) => {
     counts = new Map(Object.entries(p.value || {}));
     table.element.classList.toggle("stale-offsets", p.stale);
@@ -56,14 +80,12 @@ export function topics(main) {
     put(note, partial, () => cutNote(partial));
     table.draw();
   })];
-  return { title: "Topics", table, end: () => polls.forEach((p) => p.end()), update: (changed) => relevant(changed, "topic/") && table.set(store.all("topic/")) };
+  return { title: "Topics", table, update() {}, end() { for (const part of [...polls, attention]) part?.end(); } };
 }
 
-const relevant = (changed, prefix) => !changed || [...changed].some((k) => k.startsWith(prefix));
-
-// more says which partitions are not in the state.
-const more = () => (store.cluster.partitions_shown < store.cluster.partitions ?
-  "Of " + count(store.cluster.partitions) + " partitions " + count(store.cluster.partitions_shown) + " are shown, those with problems first; raftsman partition list shows all." : "");
+// morePartitions says which partitions are not in the state.
+export const morePartitions = () => store.cluster.partitions_shown < store.cluster.partitions &&
+  "It is made from " + count(store.cluster.partitions_shown) + " of " + count(store.cluster.partitions) + " partitions, those with problems first. A topic’s page shows its own.";
 
 export function topic(main, query) {
   const name = query.get("name") || "";
@@ -72,7 +94,7 @@ export function topic(main, query) {
   const at = (list, p) => list[p.partition] ?? null;
   const held = (p) => (at(offsets.start, p) === null || at(offsets.end, p) === null ? null : at(offsets.end, p) - at(offsets.start, p));
   const table = new Table({
-    caption: "Partitions of " + name, key: (p) => String(p.partition), filter: partitionFilter,
+    caption: "Partitions of " + name, empty: "The topic has no partitions yet.", key: (p) => String(p.partition), filter: partitionFilter,
     columns: [
       { title: "Partition", main: true, value: (p) => p.partition, show: (p) => link(href("records", { topic: name, partition: p.partition }), String(p.partition)) },
       ...partitionColumns,
@@ -87,11 +109,9 @@ export function topic(main, query) {
   table.mark = markPartition;
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
   const [total, balance, kept] = [1, 2, 3].map(() => h("span", {}, "–"));
-  const config = settingsCard({ kind: "topic", name, saved: readSettings }), traffic = trafficCards(name), tiers = tiersCard(), subjects = topicSchemas(name);
-  const actions = [browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)];
-  const top = heading(name, actions), cards = h("div", { class: "cards" }, traffic.elements, card, tiers.element, config.element);
+  const config = settingsCard({ kind: "topic", name, saved: readSettings }), traffic = trafficCards(name), subjects = topicSchemas(name);
+  const top = heading(name), cards = h("div", { class: "cards" });
   let configured = "";
-  main.append(top, about, cards);
 
   async function readSettings() {
     if (!await may("describe-configs", "topic", name)) return config.set([], "You need the permission describe-configs on the topic to see its settings.");
@@ -103,7 +123,14 @@ export function topic(main, query) {
       config.set([], err.message);
     }
   }
-  const rows = () => store.all("p/" + name + "/").filter((p) => p.topic === name);
+  // The state of a large cluster lacks some partitions. Then the page asks for those of this topic.
+  const rest = new Poll("/api/dashboard/topics", { topic: name }, 5000, () => table.reread(), true);
+  const lacking = (rows) => (store.get("topic/" + name)?.partitions ?? 0) - rows.length;
+  table.follow(store.under("p/" + name + "/"), (rows) => {
+    if (rest.paused && lacking(rows) > 0) setTimeout(() => rest.refresh());
+    rest.paused = lacking(rows) <= 0;
+    return rest.paused || !rest.value || rest.stale ? rows : Object.values(rest.value.set ?? {});
+  }, () => lacking(table.rows) > 0 && "It lacks " + plural(lacking(table.rows), "partition") + ".");
   const tick = () => put(live, poll.error + poll.stale + Math.floor(poll.stale ? poll.age / 1000 : 0) + Boolean(poll.value), () => asOf(poll));
   const poll = new Poll("/api/dashboard/offsets", { topic: name }, 2000, (p) => {
     if (p.value) {
@@ -114,34 +141,39 @@ export function topic(main, query) {
       put(balance, spread.text, () => (spread.high ? badge("warn wraps", spread.text) : spread.text));
     }
     table.element.classList.toggle("stale-offsets", p.stale);
-    tiers.update(offsets, p.stale);
-    put(note, more() + (offsets.cut || ""), () => [cutNote(more()), cutNote(offsets.cut)]);
+    put(note, offsets.cut, () => cutNote(offsets.cut));
     tick();
     table.draw();
   }, true);
   const polls = [poll, ...traffic.polls];
+  cards.append(...traffic.elements, card, tiersCard(poll), config.element);
+  main.append(top, about, cards);
   return {
     title: name, table, tick,
-    update(changed) {
-      const t = store.get("topic/" + name);
-      put(about, JSON.stringify(t || null), () => t ? [
+    update() {
+      const t = store.get("topic/" + name), { deletion_disabled, detached } = store.cluster;
+      put(top.lastChild, JSON.stringify([t && topicKind(t), deletion_disabled]), () => t && topicActions(t));
+      put(about, JSON.stringify([t, deletion_disabled, detached]), () => t ? [
         facts([
           ["State", topicState(t)], ["Records", total], ["Estimated size", bytes(t.bytes)], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)],
-          ["Schemas", subjects], ["Retention", kept], ["Skew", balance], ["Id", h("code", {}, t.id)],
+          ["Schemas", subjects], ["Protection", protection(t)], ["Retention", kept], ["Skew", balance], ["Id", h("code", {}, t.id)],
           t.mirror_state && ["Mirror", badge("info", t.mirror_state + ", read-only")],
         ]),
-      ] : h("p", { class: "none" }, "There is no topic of this name" + (session.principal ? " that you may see." : ".")));
+      ] : h("p", { class: "none" }, detached ? "This node knows no topic of this name, but it cannot reach the cluster’s metadata." :
+        "There is no topic of this name" + (session.principal ? " that you may see." : ".")));
       for (const p of polls) if (p.paused !== (p.paused = !t)) p.refresh();
-      cards.hidden = top.lastChild.hidden = !t;
+      cards.hidden = !t;
       if (t && configured !== (configured = JSON.stringify(t.config || {}))) readSettings();
-      if (relevant(changed, "p/" + name + "/")) table.set(rows());
     },
-    end() { for (const part of [...polls, traffic]) part.end(); },
+    end() { for (const part of [...polls, rest, traffic]) part.end(); },
   };
 }
 
 export function partitions(main, query) {
-  const only = h("input", { type: "checkbox", id: "only", onchange: () => table.set(rows()) });
+  const only = h("input", { type: "checkbox", id: "only", onchange() {
+    history.replaceState(history.state, "", href("partitions", only.checked && { odd: 1 }));
+    table.reread();
+  } });
   only.checked = query.has("odd");
   const table = new Table({
     caption: "Partitions", key: (p) => p.topic + "/" + p.partition, filter: partitionFilter, empty: "There are none.",
@@ -154,15 +186,8 @@ export function partitions(main, query) {
     ],
   });
   table.mark = markPartition;
-  const note = h("div");
-  main.append(h("h1", {}, "Partitions"), h("section", { class: "card" }, note, table.element),
+  table.follow(store.under("p/"), (all) => (only.checked ? all.filter(odd) : all), morePartitions);
+  main.append(h("h1", {}, "Partitions"), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "Filter by name, or by terms such as leader:2, node:3, down:1, under-replicated and moving. All terms must match."));
-  const rows = () => store.all("p/").filter((p) => !only.checked || odd(p));
-  return {
-    title: "Partitions", table,
-    update(changed) {
-      put(note, more(), () => cutNote(more()));
-      if (relevant(changed, "p/")) table.set(rows());
-    },
-  };
+  return { title: "Partitions", table, update() {} };
 }
