@@ -170,6 +170,11 @@ test-azure: prepare build build-etcd ## the Azure store, tiering and backups on 
 test-keycloak: prepare build build-etcd ## the console's single sign-on, in Chromium against Keycloak
 	$(TEST) $(IN_MEMORY) -tags system,keycloak -timeout 15m -v -run '^TestKeycloak$$' ./test/system
 
+.PHONY: test-firefox
+test-firefox: build build-etcd ## the console's logins and times, in Debian's Firefox; needs root
+	./test/system/prepare.sh firefox-esr
+	$(TEST) $(IN_MEMORY) -tags system,firefox -timeout 15m -v -run '^TestFirefox$$' ./test/system
+
 .PHONY: test-budgets
 test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files
 	$(TEST) -tags system -timeout 60m -v ./test/system -run '^TestBudgets$$' -budgets
@@ -216,7 +221,7 @@ replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must b
 
 # The second tier. The first is .ci/run.
 SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
-	test-differential test-azure test-keycloak test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
+	test-differential test-azure test-keycloak test-firefox test-bench test-kubernetes ageing test-simulation sweep simulate torture torture-secure \
 	mutations fuzz-planted compat-planted torture-planted
 
 .PHONY: soak

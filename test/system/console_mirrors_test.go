@@ -24,6 +24,7 @@ func TestConsoleMirrors(t *testing.T) {
 	c := startCluster(t, 1, steadyLease)
 	c.create("taken", 1)
 	b, home := startBrowser(t), "http://"+c.HTTP[0]
+	b.allowOutages()
 	b.open(home + "/ui/topics")
 	b.press("0")
 	b.sees("main", "There are no mirrors.")
@@ -51,5 +52,9 @@ func TestConsoleMirrors(t *testing.T) {
 	b.sees("[data-key='returns/0']", "deleted at the source")
 	b.sees("[data-fact='Lag in offsets']", "unknown")
 	b.looks("mirror")
+	for _, address := range []string{"/ui/mirror?name=east", "/ui/mirrors"} { // the cluster of TestConsoleLists has no mirror
+		b.visit(address)
+		b.checkLists(address)
+	}
 	b.clean()
 }
