@@ -164,7 +164,7 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 		"user delete admin":                                                  "own user",
 		"user create carol --client-dir {out}/alice":                         "another user",
 		"acl create --deny User:a --topic t* --operation read":               "--prefixed",
-		"acl create --deny User:a --group g --operation write":               "applies to none",
+		"acl create --deny User:a --group g --operation write":               "does not apply",
 		"acl create --deny User:a --topic t --operation read --host db.corp": "not resolved",
 		"quota set --producer-byte-rate 1":                                   "entity is empty",
 		"quota set --user a --ip 10.0.0.1 --producer-byte-rate 1":            "combined",

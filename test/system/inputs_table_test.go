@@ -96,6 +96,7 @@ type aclRow struct {
 	want                             verdict
 }
 
+// No topic here has a space or a comma. In a flag those separate the items of a list, and the others refuse them.
 var aclRows = []aclRow{
 	{"User:carol", "read", "topic", "secret.", true, "", means("deny: User:carol, topic: secret., prefixed: true, operation: [read]")},
 	{"User:*", "Write", "topic", "*", false, "10.1.0.0/16", means("deny: User:*, topic: '*', host: 10.1.0.0/16, operation: [write]")},
@@ -106,8 +107,8 @@ var aclRows = []aclRow{
 	{"User:carol", "read", "topic", "*", true, "", refusedFor("no wildcard")},
 	{"User:carol", "read", "group", "billing-*", false, "", refusedFor("no wildcard")},
 	{"User:carol", "write", "transactional-id", " billing", false, "", refusedFor("remove the space")},
-	{"User:carol", "read", "topic", "secret ", false, "", refusedFor("remove the space")},
-	{"User:carol", "read", "topic", "a b", false, "", refusedFor("only letters")},
+	{"User:carol", "read", "group", "billing ", false, "", refusedFor("remove the space")},
+	{"User:carol", "read", "topic", "secret/a", false, "", refusedFor("only letters")},
 	{"User:carol", "read", "topic", "secret.+", false, "", refusedFor("only letters")},
 	{"User:carol", "read", "group", "bill\u200bing", false, "", refusedFor("invisible")},
 	{"user:carol", "read", "topic", "secret", false, "", refusedFor("User:NAME")},
@@ -119,7 +120,7 @@ var aclRows = []aclRow{
 	{"User:car*", "read", "topic", "secret", false, "", refusedFor("no wildcard")},
 	{"User:carol, User:dave", "read", "topic", "secret", false, "", refusedFor("several principals")},
 	{"Group:interns", "read", "topic", "secret", false, "", refusedFor("--oauth-groups-claim")},
-	{"User:carol", "write", "group", "billing", false, "", refusedFor("does not apply to a group")},
+	{"User:carol", "write", "group", "billing", false, "", refusedFor("does not apply")},
 	{"User:carol", "reed", "topic", "secret", false, "", refusedFor("unknown operation")},
 	{"User:carol", "read", "topic", "secret", false, "db.corp", refusedFor("not resolved")},
 	{"User:carol", "read", "topic", "secret", false, "10.1.*", refusedFor("CIDR range")},

@@ -105,7 +105,7 @@ func (f *aclFlags) checkComplete() error {
 	}
 	for _, op := range f.operations {
 		if !slices.ContainsFunc(f.resources, func(r auth.Resource) bool { return op.AppliesTo(r.Type) }) {
-			return fmt.Errorf("--operation %s applies to none of these resources", op)
+			return fmt.Errorf("--operation %s does not apply to any of these resources", op)
 		}
 	}
 	if len(f.hosts) == 0 {
