@@ -89,7 +89,7 @@ func TestConsoleVerdicts(t *testing.T) {
 	const drawn = `[...document.querySelectorAll("path.line")].every((p) => p.getAttribute("d").split("L").length > 5)`
 	b.open(home + "/ui/group?name=shipping")
 	b.sees(".judgement", "which shipping-")
-	b.until("the partition and the member at fault", `document.querySelectorAll("tr.bad").length === 2 && `+drawn, 20*time.Second)
+	b.until("the partitions and the member at fault", `document.querySelectorAll("table:has(tr.bad)").length === 2 && `+drawn, 20*time.Second)
 	b.looks("stalled")
 	b.open(home + "/ui/group?name=search-index")
 	b.sees(".judgement", "It needs about")
