@@ -117,13 +117,18 @@ type transactionSeen struct {
 	Started  time.Time `json:"started"`
 }
 
+// is takes an open transaction.
+func (seen transactionSeen) is(t clientutil.Transaction) bool {
+	return t.Producer == seen.Producer && t.Epoch == seen.Epoch && t.Started.Equal(seen.Started)
+}
+
 // abort aborts the id's open transaction, unless that is another than the one that was seen.
 func (in abortRequest) abort(ctx context.Context, client *kgo.Client) (clientutil.Transaction, error) {
 	t, err := clientutil.DescribeTransaction(ctx, kadm.NewClient(client), in.ID)
 	if err != nil || t.Started == nil {
 		return t, err
 	}
-	if seen := in.Seen; seen != nil && (t.Producer != seen.Producer || t.Epoch != seen.Epoch || !t.Started.Equal(seen.Started)) {
+	if in.Seen != nil && !in.Seen.is(t) {
 		return t, changedf("that transaction has ended, and %q has begun another, which was left alone", in.ID)
 	}
 	return t, clientutil.Fence(ctx, client, t)
