@@ -1,8 +1,9 @@
-import { h, put, badge } from "./dom.js";
+import { h, badge } from "./dom.js";
+import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
-import { action, field, get, heading, input, select, session } from "./forms.js";
+import { action, field, heading, input, select, session } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 
 /** @type {typeof action} */
@@ -26,7 +27,7 @@ export function access(main) {
     return { title: "Access", update() {} };
   }
   const save = (path, body) => async (v) => {
-    await change(path, body(v)).finally(refresh);
+    await change(path, body(v)).finally(() => poll.refresh());
   };
   const setPassword = (user) => ask("Change the password of " + user, "Change", passwordFields(), save("set-user", (v) => ({ user, password: newPassword(v), exists: true })));
   const deleteUser = (user) => ask("Delete user " + user, "Delete", h("p", {}, "Its connections end. Its ACLs stay."), save("delete-user", () => ({ user })));
@@ -57,19 +58,10 @@ export function access(main) {
     field("Resource type", select("resource_type", ["topic", "group", "transactional-id", "cluster"])), field("Resource name", input("resource_name"), "* is all. The cluster needs no name."),
     field("The name is", select("pattern", [["literal", "the whole name"], ["prefixed", "a prefix"]])), field("Host", input("host", { value: "*" })),
   ], save("create-acl", (v) => v));
-  const note = h("div");
   main.append(heading("Access", guarded("Create user", addUser), guarded("Create ACL", addACL)),
-    h("section", { class: "card" }, h("h2", {}, "Users"), note, users.element), h("section", { class: "card" }, h("h2", {}, "ACLs"), acls.element));
-  async function refresh() {
-    try {
-      const all = await get("access");
-      users.set(all.users);
-      acls.set(all.acls);
-      put(note, "", () => null);
-    } catch (err) {
-      put(note, err.message, () => h("p", { class: "note" }, err.message));
-    }
-  }
-  refresh();
-  return { title: "Access", table: users, update() {} };
+    h("section", { class: "card" }, h("h2", {}, "Users"), users.element), h("section", { class: "card" }, h("h2", {}, "ACLs"), acls.element));
+  const poll = new Poll("/api/dashboard/access", null, 5000);
+  users.follow(poll, (all) => all.users);
+  acls.follow(poll, (all) => all.acls);
+  return { title: "Access", table: users, update() {}, end: () => poll.end() };
 }

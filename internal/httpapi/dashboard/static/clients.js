@@ -100,8 +100,13 @@ const resourceColumns = [
 ];
 
 /** @param {Coverage & {more: number}} listing */
-const remarks = (listing) => [
+const missingClients = (listing) => [
+  ...unasked(listing),
   listing.more > 0 && `Up to ${plural(listing.more, "more row")} are not shown: add the clients up, or use raftsman client list with a filter.`,
+].filter(Boolean).join(" ");
+
+/** @param {Coverage} listing */
+const remarks = (listing) => [
   listing.gateway && `The rows at “gateway” are from ${listing.gateway}. The nodes count the same requests again.`,
   listing.node_gateways && "Clients of a node’s own gateway count twice: there, and on the nodes that serve them.",
   "Rates and times cover the last 30 to 40 seconds.",
@@ -129,17 +134,14 @@ export function clients(main, query) {
     caption: "Scarce resources", columns: resourceColumns, sort: [2, true], empty: "No shared resource is half full.",
     key: (/** @type {Usage} */ u) => `${u.resource} ${u.node}`,
   });
-  const problem = h("p", { class: "problem", role: "alert" });
   const footnote = h("p", { class: "dim" });
-  main.append(heading("Clients"), h("section", { class: "card" }, problem, table.element), footnote,
+  main.append(heading("Clients"), h("section", { class: "card" }, table.element), footnote,
     h("section", { class: "card" }, h("h2", {}, "Scarce resources"), resources.element));
   const poll = new Poll("/api/dashboard/clients", grouping && { by: grouping.by }, 3000, (/** @type {Poll} */ p) => {
     put(freshness, p.error + p.age, () => asOf(p));
-    if (!p.value) return;
-    table.set(p.value.clients.map((/** @type {Row} */ r, /** @type {number} */ i) => ({ ...r, rank: i + 1 })));
-    resources.set(p.value.resources.filter((/** @type {Usage} */ u) => u.waiting > 0 || 2 * u.used >= u.size));
-    text(problem, p.value.unasked.length ? "The list is incomplete. " + unasked(p.value).join(" ") : "");
-    text(footnote, remarks(p.value));
+    if (p.value) text(footnote, remarks(p.value));
   });
+  table.follow(poll, (listing) => listing.clients.map((/** @type {Row} */ r, /** @type {number} */ i) => ({ ...r, rank: i + 1 })), missingClients);
+  resources.follow(poll, (listing) => listing.resources.filter((/** @type {Usage} */ u) => u.waiting > 0 || 2 * u.used >= u.size), (listing) => unasked(listing).join(" "));
   return { title: "Clients", table, update() {}, end: () => poll.end() };
 }

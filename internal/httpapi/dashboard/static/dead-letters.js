@@ -54,8 +54,8 @@ const sum = (all, of) => all.reduce((n, p) => n + p[of], 0);
  * @param {string} topic its dead-letter topic
  */
 export function deadLetters(group, topic) {
-  const live = h("span"), totals = h("div"), note = h("div");
-  const table = new Table({ caption: "Latest dead letters", columns: letterColumns(topic), sort: [0, true], empty: "Loading …",
+  const live = h("span"), totals = h("div");
+  const table = new Table({ caption: "Latest dead letters", columns: letterColumns(topic), sort: [0, true], empty: "The queue has no dead letters.",
     key: (/** @type {Letter} */ r) => `${r.partition}/${r.offset}` });
 
   // A count reads the whole topic. It is made when the list changes or each minute, in at most 5% of the time.
@@ -74,12 +74,9 @@ export function deadLetters(group, topic) {
   const poll = new Poll("/api/dashboard/records", { topic, dead_letters_of: group, count: 10 }, 5000, (/** @type {Poll} */ p) => {
     if (p.paused) return;
     live.replaceChildren(asOf(p));
-    table.element.classList.toggle("stale", p.stale);
-    table.empty = p.value && !p.value.cut ? "The queue has no dead letters." : " ";
-    table.set(p.value?.records || []);
-    put(note, p.value?.cut, () => cutNote(p.value?.cut));
-    if (!p.error) recount([Math.floor(p.at / 60000), ...table.rows.map((/** @type {Letter} */ r) => r.offset)].join());
+    if (!p.error && p.value) recount([Math.floor(p.at / 60000), ...p.value.records.map((/** @type {Letter} */ r) => r.offset)].join());
   }, true);
+  table.follow(poll, (found) => found.records, (found) => found.cut);
 
   const buttons = h("span", { class: "buttons" }), search = h("p");
   may("read", "topic", topic).then((allowed) => {
@@ -95,7 +92,7 @@ export function deadLetters(group, topic) {
     }))));
   });
   return {
-    elements: [h("div", { class: "head" }, h("h2", {}, "Dead letters in ", topicLink(topic)), live, h("span", { class: "grow" }), buttons), totals, note, table.element, search],
+    elements: [h("div", { class: "head" }, h("h2", {}, "Dead letters in ", topicLink(topic)), live, h("span", { class: "grow" }), buttons), totals, table.element, search],
     end: () => poll.end(),
   };
 }

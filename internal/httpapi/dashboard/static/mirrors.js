@@ -133,8 +133,8 @@ const stateColumn = { title: "State", value: (row) => row.state, show: stateBadg
 const summaryColumns = [
   { ...stateColumn, wide: true },
   { title: "Partitions", value: (s) => JSON.stringify(s.partition_states), show: partitionStates },
-  { title: "Progress", class: "offsets", wide: true, value: percent, show: progress },
-  { title: "Lag in offsets", class: "offsets prose", num: true, value: (s) => s.lag, show: lag, sign: lag },
+  { title: "Progress", wide: true, value: percent, show: progress },
+  { title: "Lag in offsets", class: "prose", num: true, value: (s) => s.lag, show: lag, sign: lag },
 ];
 
 /**
@@ -163,17 +163,14 @@ export function mirrors(main) {
     { title: "Mirror", main: true, value: (m) => m.name, show: (m) => link(href("mirror", { name: m.name }), m.name) },
     { title: "Source", wide: true, value: (m) => m.from.join(", ") },
     ...summaryColumns,
-    { title: "Time left", class: "offsets", num: true, wide: true, value: (m) => m.seconds_left, show: timeLeft, sign: timeLeft },
+    { title: "Time left", num: true, wide: true, value: (m) => m.seconds_left, show: timeLeft, sign: timeLeft },
     { title: "Failover loses", wide: true, value: (m) => m.loss?.length, show: lossSummary, sign: (m) => m.state + JSON.stringify([lossKinds(m), !m.left_out]) },
     { title: "Errors", num: true, value: errors, show: (m) => (errors(m) ? badge("bad", count(errors(m))) : "0") },
   ]));
   main.append(heading("Mirrors", freshness), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "A mirror copies topics from another cluster at the same offsets. Manage mirrors with ", h("code", {}, "raftsman mirror"), "."));
-  const poll = new Poll("/mirrors", null, pollEvery, (/** @type {Poll} */ p) => {
-    put(freshness, p.error + p.age, () => asOf(p));
-    table.element.classList.toggle("stale-offsets", p.stale);
-    if (p.value) table.set(p.value.mirrors || []);
-  });
+  const poll = new Poll("/mirrors", null, pollEvery, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOf(p)));
+  table.follow(poll, (all) => all.mirrors || []);
   return { title: "Mirrors", table, update() {}, end: () => poll.end() };
 }
 
@@ -189,6 +186,9 @@ const overview = (m) => facts([
 /** @param {Finding} f */
 const findingItem = (f) => h("li", { class: colour(f.severity) },
   h("p", {}, badge(colour(f.severity), f.severity), " ", f.subject && h("b", {}, `${f.subject}: `), f.message));
+
+/** @param {Mirror} m */
+const stoppedPartitions = (m) => (m.topics || []).flatMap((t) => t.partitions || []).filter((p) => p.reason).map((p) => ({ ...p, name: `${p.topic}/${p.partition}` }));
 
 /**
  * The page of one mirror.
@@ -220,19 +220,17 @@ export function mirror(main, query) {
     const /** @type {Mirror | null} */ m = p.value;
     if (!m) return;
     if (!about.isConnected) main.append(...cards);
-    const partitions = (m.topics || []).flatMap((t) => t.partitions || []).filter((each) => each.reason);
     put(about, JSON.stringify(m), () => overview(m));
     put(list, JSON.stringify(findings(m)), () => findings(m).map(findingItem));
     findingsCard.hidden = !list.children.length;
     const lasting = allLoss(m).filter((e) => e.lasting);
     put(losses, JSON.stringify(lasting), () => lossItems(lasting));
     lossCard.hidden = !lasting.length;
-    stoppedCard.hidden = !partitions.length;
-    stopped.set(partitions.map((each) => ({ ...each, name: `${each.topic}/${each.partition}` })));
+    stoppedCard.hidden = !stoppedPartitions(m).length;
     about.classList.toggle("stale", p.stale);
-    topics.element.classList.toggle("stale-offsets", p.stale);
-    topics.set(m.topics || []);
-    groups.set(m.groups || []);
   });
+  stopped.follow(poll, stoppedPartitions);
+  topics.follow(poll, (/** @type {Mirror} */ m) => m.topics || []);
+  groups.follow(poll, (/** @type {Mirror} */ m) => m.groups || []);
   return { title: `Mirror ${name}`, table: topics, update() {}, end: () => poll.end() };
 }

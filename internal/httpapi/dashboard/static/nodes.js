@@ -6,14 +6,15 @@ import { change } from "./change.js";
 import { ask } from "./dialog.js";
 import { action, heading } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
-import { topicLink } from "./topics.js";
+import { morePartitions, topicLink } from "./topics.js";
 
 export function nodes(main) {
   const table = new Table({ caption: "Nodes", columns: nodeColumns, key: (n) => String(n.node), filter: (n) => n.node + " " + nodeState(n) + " " + (n.rack || "") + " " + (n.kafka || "") });
   table.mark = (n) => (n.alive ? "" : "bad");
+  table.follow(store.under(""), nodeRows);
   main.append(h("h1", {}, "Nodes"), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "Load covers the last 5 s. Lag is how far the node’s slowest replica is behind its leader; a few tenths of a second are normal."));
-  return { title: "Nodes", table, update: () => table.set(nodeRows()), tick: () => store.live || table.draw() };
+  return { title: "Nodes", table, update() {}, tick: () => store.live || table.draw() };
 }
 
 export function node(main, query) {
@@ -24,11 +25,12 @@ export function node(main, query) {
     columns: [{ title: "Partition", main: true, value: (p) => p.topic + "/" + p.partition, show: (p) => h("span", {}, topicLink(p.topic), "/" + p.partition) }, ...partitionColumns],
   });
   table.mark = markPartition;
+  table.follow(store.under("p/"), (all) => all.filter((p) => p.replicas.includes(id)), morePartitions);
   const actions = h("span");
   main.append(heading(title, actions), about, h("section", { class: "card" }, h("h2", {}, "Partitions with a replica here"), table.element));
   const view = {
     title, table,
-    update(changed) {
+    update() {
       const n = store.get("node/" + id), told = store.get("load/" + id) || {}, load = told.at ? told : { error: told.error };
       put(actions, String(n && (n.wish || "")), () => n && mayOnCluster("alter") && drainAction(id, n.wish || ""));
       const stale = load.error || (load.at && store.now - load.at > patience());
@@ -49,9 +51,8 @@ export function node(main, query) {
           ["Records on disk", bytes(load.stored)], ["Write-ahead log", bytes(load.log)], ["Disk free", bytes(load.disk_free)],
         ])),
       ] : h("p", { class: "none" }, "The cluster has no node " + id + "."));
-      if (!changed || [...changed].some((k) => k.startsWith("p/"))) table.set(store.all("p/").filter((p) => p.replicas.includes(id)));
     },
-    tick: () => store.live || view.update(new Set()), // its figures grow old
+    tick: () => store.live || view.update(), // its figures grow old
   };
   return view;
 }

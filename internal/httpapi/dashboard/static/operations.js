@@ -25,6 +25,7 @@ export function operations(main) {
     ],
   });
   table.mark = (o) => (o.state === "failed" ? "bad" : o.state === "refused" ? "warn" : "");
+  table.follow(store.under("op/"));
   main.append(h("h1", {}, "Operations"), h("section", { class: "card" }, table.element));
-  return { title: "Operations", table, update: (changed) => (!changed || [...changed].some((k) => k.startsWith("op/"))) && table.set(store.all("op/")) };
+  return { title: "Operations", table, update() {} };
 }

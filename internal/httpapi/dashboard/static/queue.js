@@ -50,8 +50,11 @@ function queueFacts({ queue: q, ...g }) {
  * @param {URLSearchParams} query
  */
 export function queue(main, query) {
-  const name = query.get("name") || "", progress = progressCards(), workers = membersTable("Workers", "The queue has no workers.", progress.markMember);
-  const partitions = new Table({ caption: "Jobs by partition", columns, key: partitionName, mark: progress.markPartition, empty: "The queue has no partitions yet." });
+  const name = query.get("name") || "", progress = progressCards(), workers = membersTable("Workers", "The queue has no workers.", progress);
+  const partitions = new Table({
+    caption: "Jobs by partition", columns: [...columns, progress.stuckPartition], sort: [columns.length, true], key: partitionName, mark: progress.markPartition,
+    empty: "The queue has no partitions yet.",
+  });
   const settings = settingsCard({ kind: "group", name, saved: () => poll.refresh() }), letters = h("section", { class: "card", id: "letters" });
   const cards = h("div", { class: "cards", hidden: true }, progress.elements[1], letters,
     h("section", { class: "card", id: "jobs" }, h("h2", {}, "Partitions"), partitions.element,
@@ -83,12 +86,12 @@ export function queue(main, query) {
     if (g.group_type !== "share") return go(href("group", { name }), true);
     cards.hidden = false;
     progress.update(g, queueFacts(g));
-    partitions.set(g.offsets);
-    workers.set(g.members);
-    settings.set(g.settings || [], g.no_settings);
+    settings.withhold(g.no_settings);
     showLetters(g);
-    for (const t of [partitions, workers]) t.element.classList.toggle("stale", poll.stale);
   });
+  partitions.follow(poll, (g) => g.offsets);
+  workers.follow(poll, (g) => g.members);
+  settings.follow(poll, (g) => g.settings || []);
   return {
     title: `Queue ${name}`, update() {}, tick: () => progress.tick(poll),
     end() {

@@ -1,8 +1,9 @@
-import { h, bytes, text } from "./dom.js";
+import { h, bytes } from "./dom.js";
+import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
-import { action, field, get, heading, input } from "./forms.js";
+import { action, field, heading, input } from "./forms.js";
 import { mayOnCluster } from "./permissions.js";
 
 /** @type {typeof action} */
@@ -39,7 +40,9 @@ export function quotas(main) {
       guarded("Delete", () => remove(q), `Delete the quota of ${entity(q)}`)) },
   ];
   const table = new Table({ caption: "Quotas", columns, key: entity, filter: entity, sort: null, controls: null, empty: "There are no quotas." });
-  const problem = h("p", { class: "problem", role: "alert" });
+  const poll = new Poll("/api/dashboard/quotas", null, 5000);
+  const refresh = () => poll.refresh();
+  table.follow(poll);
 
   /**
    * Changes some limits, unless they are no longer as the dialog has shown them.
@@ -67,11 +70,6 @@ export function quotas(main) {
     }, { edits: true });
   }
 
-  const refresh = () => get("quotas").then((all) => { table.set(all); return ""; }, (err) => err.message).then((message) => {
-    text(problem, message);
-    table.element.hidden = Boolean(message);
-  });
-  main.append(heading("Quotas", guarded("Set quota", () => edit())), h("section", { class: "card" }, problem, table.element));
-  refresh();
-  return { title: "Quotas", table, update() {} };
+  main.append(heading("Quotas", guarded("Set quota", () => edit())), h("section", { class: "card" }, table.element));
+  return { title: "Quotas", table, update() {}, end: () => poll.end() };
 }

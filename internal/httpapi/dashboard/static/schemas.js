@@ -2,7 +2,7 @@ import { h, badge, href, link, text } from "./dom.js";
 import { Table } from "./table.js";
 import { facts } from "./parts.js";
 import { field, go, heading, select } from "./forms.js";
-import { store } from "./store.js";
+import { Poll, store } from "./store.js";
 import { request } from "./request.js";
 
 /**
@@ -57,13 +57,10 @@ export function schemas(main) {
     caption: "Subjects", columns, sort: null, controls: null, empty: "There are no schemas that you may see. Serializers register them, and so does raftsman schema register.",
     key: (/** @type {Version} */ v) => v.subject, filter: (/** @type {Version} */ v) => `${v.subject} ${v.schemaType} ${v.id}`,
   });
-  const problem = h("p", { class: "problem", role: "alert" });
-  main.append(heading("Schemas"), h("section", { class: "card" }, problem, table.element));
-  read("/schemas", { latestOnly: "true", format: "omit" }).then((/** @type {Version[]} */ all) => table.set(all), (/** @type {Error} */ err) => {
-    text(problem, err.message);
-    table.element.hidden = true;
-  });
-  return { title: "Schemas", table, update() {} };
+  const poll = new Poll("/registry/schemas", { latestOnly: "true", format: "omit" }, 10000);
+  table.follow(poll);
+  main.append(heading("Schemas"), h("section", { class: "card" }, table.element));
+  return { title: "Schemas", table, update() {}, end: () => poll.end() };
 }
 
 /**

@@ -12,6 +12,9 @@ import { needs } from "./permissions.js";
 /** @param {Setting} s */
 const words = (s) => (s.name.endsWith(".bytes") && /^\d+$/.test(s.in_words) ? plural(Number(s.value), "byte", "bytes") : s.in_words);
 
+/** @param {Setting} s */
+const isUnused = (s) => Boolean(s.ignored) && !s.own;
+
 /**
  * A card with the settings of a topic or a queue: the changed ones first, and the ignored ones folded away.
  * @param {Owner} owner
@@ -28,24 +31,29 @@ export function settingsCard(owner) {
       show: (s) => needs("alter-configs", owner.kind, owner.name, action("Edit", () => edit(owner, current[s.name]), `Edit ${s.name}`)) },
   ];
   const key = (/** @type {Setting} */ s) => s.name;
-  const used = new Table({ caption: "Settings", columns, key, filter: (/** @type {Setting} */ s) => `${s.name} ${s.doc}`, empty: "Loading …" });
+  const used = new Table({ caption: "Settings", columns, key, filter: (/** @type {Setting} */ s) => `${s.name} ${s.doc}`, empty: "There are no settings." });
   const ignored = new Table({ caption: "Ignored settings", columns, key });
   const note = h("div"), summary = h("summary"), folded = h("details", { hidden: true }, summary, ignored.element);
   return {
     element: h("section", { class: "card", id: "settings" }, h("h2", {}, "Settings"), note, used.element, folded),
     /**
-     * @param {Setting[]} all
-     * @param {string} [problem] why there are none
+     * @param {import("./store.js").Source} source
+     * @param {(value: Record<string, unknown>) => unknown} [settingsOf] takes the settings out of its value
      */
-    set(all, problem) {
-      put(note, problem, () => problem && h("p", { class: "none" }, problem));
-      current = Object.fromEntries(all.map((s) => [s.name, s]));
-      const unused = all.filter((s) => s.ignored && !s.own);
-      used.set(all.filter((s) => !unused.includes(s)));
-      ignored.set(unused);
-      text(summary, `${plural(unused.length, "setting", "settings")} of Kafka's that raftsman accepts and ignores`);
-      used.element.hidden = Boolean(problem);
-      folded.hidden = !unused.length;
+    follow(source, settingsOf = (value) => value) {
+      const all = () => /** @type {Setting[]} */ (source.value ? settingsOf(source.value) : []);
+      used.follow(source, () => all().filter((s) => !isUnused(s)));
+      ignored.follow(source, () => all().filter(isUnused));
+      source.listen(() => {
+        current = Object.fromEntries(all().map((s) => [s.name, s]));
+        text(summary, `${plural(ignored.rows.length, "setting", "settings")} of Kafka's that raftsman accepts and ignores`);
+        folded.hidden = !ignored.rows.length;
+      });
+    },
+    /** @param {string} [reason] for which the settings are not shown, if they are not */
+    withhold(reason) {
+      put(note, reason, () => reason && h("p", { class: "none" }, reason));
+      used.element.hidden = Boolean(reason);
     },
   };
 }

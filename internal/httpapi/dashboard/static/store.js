@@ -255,7 +255,7 @@ export class Poll {
     if (this.ended) return;
     clearTimeout(this.timer);
     this.stop.abort();
-    this.ask();
+    return this.ask();
   }
 
   end() {

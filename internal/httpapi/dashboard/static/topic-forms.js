@@ -11,12 +11,9 @@ const protection = "deletion.protection.enable";
 
 const number = (name, props) => input(name, { type: "number", min: 1, placeholder: "the default", ...props });
 
-// isInternal is true of the topics that only the nodes write to: see InternalTopic in internal/kafka/backend.
-const isInternal = (topic) => topic === "__consumer_offsets" || topic === "__transaction_state";
-
 // topicAction is a button that opens a dialog for the topic as it is at that moment. The dialog's requests name
 // the topic with its id, so that they spare a later topic of the same name. An internal topic has no such button.
-const topicAction = (title, topic, open) => !isInternal(topic) && action(title, () => open({ topic, id: store.get("topic/" + topic)?.id }));
+const topicAction = (title, topic, open) => !store.get("topic/" + topic)?.internal && action(title, () => open({ topic, id: store.get("topic/" + topic)?.id }));
 
 const protectionOf = (topic) => store.get("topic/" + topic)?.config?.[protection] ?? "false";
 const isProtected = (topic) => protectionOf(topic).trim().toLowerCase() !== "false";
@@ -75,7 +72,6 @@ export const protectAction = (topic) => needs("alter-configs", "topic", topic, t
  */
 const confirmByName = (topic, verb, effect, destroy) => ask(verb + ": " + topic, verb, [
   h("p", {}, effect + " This can't be undone."),
-  isProtected(topic) && h("p", { class: "note" }, "The topic is protected, so this is refused. End its protection first."),
   field("Type the topic's name to confirm", input("confirm", { required: true })),
 ], async (v) => {
   if (v.confirm.trim() !== topic) throw new Error("That is not the topic's name, which is " + topic + ".");

@@ -3,10 +3,10 @@ import { Poll, store } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFilter } from "./parts.js";
 import { attentionCard } from "./attention.js";
-import { get, heading, session } from "./forms.js";
+import { heading, session } from "./forms.js";
 import { may, mayOnCluster } from "./permissions.js";
 import { settingsCard } from "./settings.js";
-import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction } from "./topic-forms.js";
+import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction, protectAction } from "./topic-forms.js";
 import { trafficCards } from "./topic-traffic.js";
 import { retention, skew } from "./topic-words.js";
 import { tiersCard } from "./tiers.js";
@@ -33,11 +33,10 @@ function protection(t) {
 }
 
 // topicActions leaves out those that the node would refuse because of the topic's kind.
-function topicActions(t) {
-  const { name } = t, writable = !t.internal && !t.mirror_state, deletable = !t.internal && !t.protected;
+function topicActions({ name, mirror_state: mirrored, protected: guarded }) {
   return [
-    browseLink(name), writable && [produceAction(name), growAction(name)],
-    deletable && [writable && emptyAction(name), !store.cluster.deletion_disabled && deleteAction(name)],
+    browseLink(name), !mirrored && [produceAction(name), growAction(name)], protectAction(name),
+    !guarded && [!mirrored && emptyAction(name), !store.cluster.deletion_disabled && deleteAction(name)],
   ];
 }
 
@@ -109,19 +108,17 @@ export function topic(main, query) {
   table.mark = markPartition;
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
   const [total, balance, kept] = [1, 2, 3].map(() => h("span", {}, "–"));
-  const config = settingsCard({ kind: "topic", name, saved: readSettings }), traffic = trafficCards(name), subjects = topicSchemas(name);
+  const config = settingsCard({ kind: "topic", name, saved: () => settings.refresh() }), traffic = trafficCards(name), subjects = topicSchemas(name);
   const top = heading(name), cards = h("div", { class: "cards" });
   let configured = "";
 
-  async function readSettings() {
-    if (!await may("describe-configs", "topic", name)) return config.set([], "You need the permission describe-configs on the topic to see its settings.");
-    try {
-      const all = await get("settings", { topic: name });
-      config.set(all);
-      text(kept, retention(all));
-    } catch (err) {
-      config.set([], err.message);
-    }
+  const settings = new Poll("/api/dashboard/settings", { topic: name }, 10000, (p) => p.value && text(kept, retention(p.value)), true);
+  config.follow(settings);
+  async function readSettings(t) {
+    const allowed = await may("describe-configs", "topic", name);
+    config.withhold(allowed ? "" : "You need the permission describe-configs on the topic to see its settings.");
+    settings.paused = !allowed || !t;
+    settings.refresh();
   }
   // The state of a large cluster lacks some partitions. Then the page asks for those of this topic.
   const rest = new Poll("/api/dashboard/topics", { topic: name }, 5000, () => table.reread(), true);
@@ -163,9 +160,9 @@ export function topic(main, query) {
         "There is no topic of this name" + (session.principal ? " that you may see." : ".")));
       for (const p of polls) if (p.paused !== (p.paused = !t)) p.refresh();
       cards.hidden = !t;
-      if (t && configured !== (configured = JSON.stringify(t.config || {}))) readSettings();
+      if (configured !== (configured = JSON.stringify(t ? t.config || {} : null))) readSettings(t);
     },
-    end() { for (const part of [...polls, rest, traffic]) part.end(); },
+    end() { for (const part of [...polls, rest, settings, traffic]) part.end(); },
   };
 }
 

@@ -63,9 +63,7 @@ export function transactions(main, query) {
   });
   main.append(heading("Transactions"), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "Consumers that read only committed records wait at the oldest open transaction of a partition."));
-  const poll = new Poll("/api/dashboard/transactions", all && { all }, 2000, (/** @type {Poll} */ p) => {
-    if (p.value) table.set(p.value);
-    put(freshness, p.error + p.age, () => asOf(p));
-  });
+  const poll = new Poll("/api/dashboard/transactions", all && { all }, 2000, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOf(p)));
+  table.follow(poll);
   return { title: "Transactions", table, update() {}, end: () => poll.end() };
 }
