@@ -34,7 +34,8 @@ func ReadableJSON(data []byte) []byte {
 		}
 		out, rest = append(out, rest[:i]...), rest[i:]
 		r, size := escapedRune(rest)
-		if r < ' ' || r == '"' || r == '\\' || utf16.IsSurrogate(r) {
+		needsEscape := r < ' ' || r == '"' || r == '\\'
+		if needsEscape || utf16.IsSurrogate(r) {
 			out = append(out, rest[:size]...)
 		} else {
 			out = utf8.AppendRune(out, r)
@@ -53,7 +54,8 @@ func escapedRune(text []byte) (r rune, size int) {
 	case '/':
 		return '/', 2
 	case 'u':
-		if r = unit(text[2:]); bytes.HasPrefix(text[6:], []byte(`\u`)) {
+		r = unit(text[2:])
+		if bytes.HasPrefix(text[6:], []byte(`\u`)) {
 			if pair := utf16.DecodeRune(r, unit(text[8:])); pair != utf8.RuneError {
 				return pair, 12
 			}

@@ -77,7 +77,8 @@ func (p *Pattern) Find(data []byte, limit int) (found []Span) {
 		return found
 	}
 	spellings := p.spellings
-	if p.compact != nil && len(data) > 0 && (data[0] == '{' || data[0] == '[') {
+	hasMembers := len(data) > 0 && (data[0] == '{' || data[0] == '[')
+	if p.compact != nil && hasMembers {
 		spellings = append(slices.Clip(spellings), p.compact)
 	}
 	if p.binary != nil && IsBinary(data) {

@@ -61,7 +61,9 @@ func parseCondition(typed string) (c condition, err error) {
 	if m == nil {
 		return c, errConditions
 	}
-	name, operator, value := m[1], m[2], m[3]
+	name := m[1]
+	operator := m[2]
+	value := m[3]
 	if operator == "" && strings.Contains(name, ":") {
 		return c, errConditions
 	}

@@ -13,8 +13,10 @@ func (s *scan) narrowTo(partition *int32, at clientutil.Where) (whyNone string, 
 	if partition == nil || at.Kind != clientutil.ToOffset {
 		return "", badRequest{errors.New("the address of one record needs a partition and an offset")}
 	}
-	p, offset := *partition, at.Offset
-	first, end, unstable := s.first[p], s.end[p], s.unstable
+	p := *partition
+	offset := at.Offset
+	first, end := s.first[p], s.end[p]
+	unstable := s.unstable
 	s.unstable = 0
 	s.end[p] = first // nothing is read
 	record := fmt.Sprintf("offset %d of partition %d", offset, p)

@@ -202,8 +202,8 @@ func groups(t *testing.T, c clients) {
 	if _, err := c.DeleteRecords(ctx, connect.NewRequest(&v1.DeleteRecordsRequest{Topic: "work", Before: map[int32]int64{0: 2}})); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 1}})); err != nil || r.Msg.Offsets[0] != 1 {
-		t.Errorf("a reset before the start must keep its offset: %v, %v", r, err)
+	if r, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 1}})); err != nil || r.Msg.Offsets[0] != 2 {
+		t.Errorf("a reset before the start must move to the start: %v, %v", r, err)
 	}
 	l, err := c.ListGroups(ctx, connect.NewRequest(&v1.ListGroupsRequest{}))
 	if err != nil || !slices.ContainsFunc(l.Msg.Groups, func(g *v1.GroupSummary) bool { return g.Group == "g" }) {
