@@ -23,7 +23,7 @@ import (
 
 // topicRequest creates or alters a topic. A zero leaves a number to the default, or as it is.
 type topicRequest struct {
-	Topic       string             `json:"topic"`
+	topicRef
 	Partitions  int32              `json:"partitions"`
 	Replication int16              `json:"replication_factor"`
 	Config      map[string]*string `json:"config"` // null resets a setting
@@ -59,23 +59,56 @@ func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 	})
 }
 
-// alterRequest can ask for a preview, which validates the change and has its warnings.
+// settingsChange is what the changes of a topic's and of a group's settings have in common. A dry run validates
+// the change, and returns its warnings.
+type settingsChange struct {
+	DryRun  bool              `json:"dry_run"`
+	Seen    map[string]string `json:"seen"` // the values in effect that it replaces
+	Version version           `json:"version"`
+}
+
 type alterRequest struct {
 	topicRequest
-	DryRun     bool `json:"dry_run"`
+	settingsChange
 	AcceptLoss bool `json:"accept_loss"`
 }
 
 type alterResponse struct {
 	Warnings []string `json:"warnings,omitempty"`
 	Deletes  bool     `json:"deletes,omitempty"` // the change needs accept_loss
+	Version  version  `json:"version,omitempty"` // if the request has seen values
 }
 
-func (out *alterResponse) send(ctx context.Context, client *kgo.Client, change losses.Change) error {
+// send makes a change, or its dry run. The version covers all settings, because any of them may add to a loss.
+func (in settingsChange) send(ctx context.Context, client *kgo.Client, change losses.Change) (out alterResponse, _ error) {
+	if in.Seen != nil {
+		settings, err := change.Of.Describe(ctx, client, nil)
+		if err != nil {
+			return out, err
+		}
+		values := make(map[string]string, len(settings))
+		for _, s := range settings {
+			values[s.Name] = *cmp.Or(s.Value, new(""))
+		}
+		for name, seen := range in.Seen {
+			value, listed := values[name]
+			if def, known := config.Topic(name); known && !listed { // some are listed only where they are set
+				value = def.Default
+			}
+			if value != seen {
+				return out, changedf("%.100s was changed to %s meanwhile: close this dialog, and open it again", name, config.InWords(name, value))
+			}
+		}
+		out.Version = versionOf(values)
+	}
+	if err := in.Version.check(out.Version, "another setting"); err != nil {
+		return out, err
+	}
+	change.DryRun = in.DryRun
 	verdict, err := change.Send(ctx, client)
 	out.Warnings = verdict.Warnings()
 	out.Deletes = verdict.Deletes()
-	return err
+	return out, err
 }
 
 func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
@@ -86,14 +119,18 @@ func alterTopic(ctx context.Context, c *call, in alterRequest) (any, error) {
 	if maps.Copy(values, in.Config); in.Replication != 0 {
 		values[config.ReplicationFactor] = new(strconv.Itoa(int(in.Replication)))
 	}
-	out := new(alterResponse)
-	change := losses.Change{Of: clientutil.TopicResource(in.Topic), Values: values, AcceptLoss: in.AcceptLoss, DryRun: in.DryRun}
-	return out, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
-		if err := out.send(ctx, client, change); err != nil || in.Partitions == 0 {
+	if err := in.check(ctx, c); err != nil {
+		return nil, err
+	}
+	var out alterResponse
+	err := c.asViewer(func(_ *kadm.Client, client *kgo.Client) (err error) {
+		out, err = in.send(ctx, client, losses.Change{Of: clientutil.TopicResource(in.Topic), Values: values, AcceptLoss: in.AcceptLoss})
+		if err != nil || in.Partitions == 0 {
 			return err
 		}
 		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, in.DryRun)
 	})
+	return out, err
 }
 
 // Setting is one configuration of a topic.
@@ -131,7 +168,7 @@ func (k *kafkaSide) settings(ctx context.Context, topic string) (any, error) {
 }
 
 type produceRequest struct {
-	Topic     string      `json:"topic"`
+	topicRef
 	Partition *int32      `json:"partition"` // null: by key
 	Key       *string     `json:"key"`
 	Value     *string     `json:"value"`
@@ -142,10 +179,16 @@ type produceRequest struct {
 	ValueSchema *schemaChoice `json:"value_schema"`
 }
 
+// written is where a record is stored.
+type written struct {
+	Offset    int64 `json:"offset"`
+	Partition int32 `json:"partition"`
+}
+
 type produceResponse struct {
-	Offset    int64    `json:"offset"`
-	Partition int32    `json:"partition"`
-	Warnings  []string `json:"warnings,omitempty"`
+	written
+	Also     []written `json:"also,omitempty"` // a tombstone goes to each partition that has its key
+	Warnings []string  `json:"warnings,omitempty"`
 }
 
 func bytesOf(text *string) []byte {
@@ -159,12 +202,9 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	if err := c.authorize(auth.Write, auth.Topic(in.Topic)); err != nil {
 		return nil, err
 	}
-	t, err := c.d.kafka.topic(ctx, in.Topic)
+	t, err := in.findWritable(ctx, c)
 	if err != nil {
 		return nil, err
-	}
-	if t.IsInternal {
-		return nil, badRequest{fmt.Errorf("only the nodes write to %s", in.Topic)}
 	}
 	r := &kgo.Record{Topic: in.Topic, Key: bytesOf(in.Key), Value: bytesOf(in.Value)}
 	for _, h := range in.Headers {
@@ -186,24 +226,55 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 			return nil, err
 		}
 	}
-	more := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
-	if in.Partition != nil {
+	var partitions []int32
+	var warning string
+	switch {
+	case in.Partition != nil:
 		if _, exists := t.Partitions[*in.Partition]; !exists {
 			return nil, unknownError{fmt.Errorf("topic %q has no partition %d", in.Topic, *in.Partition)}
 		}
-		r.Partition, more = *in.Partition, append(more, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		partitions = []int32{*in.Partition}
+	case r.Key != nil && r.Value == nil && len(t.Partitions) > 1:
+		if partitions, warning, err = c.tombstonePartitions(ctx, r); err != nil {
+			return nil, err
+		}
 	}
-	if err := c.d.charge(ctx, auth.ProducerByteRate, recordSize(r)); err != nil {
+	all, err := c.write(ctx, r, partitions)
+	if err != nil {
 		return nil, err
 	}
-	client, err := c.d.kafka.open(more...)
+	out := &produceResponse{written: all[0], Also: all[1:], Warnings: c.d.plainTextWarnings(ctx, r, choices)}
+	if warning != "" {
+		out.Warnings = append(out.Warnings, warning)
+	}
+	return out, nil
+}
+
+// write stores a record in each of the partitions, or without any in the one that its key chooses.
+func (c *call) write(ctx context.Context, r *kgo.Record, partitions []int32) (all []written, _ error) {
+	opts := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
+	records := []*kgo.Record{r}
+	if len(partitions) > 0 {
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		records = nil
+	}
+	for _, p := range partitions {
+		records = append(records, &kgo.Record{Topic: r.Topic, Partition: p, Key: r.Key, Value: r.Value, Headers: r.Headers})
+	}
+	if err := c.d.charge(ctx, auth.ProducerByteRate, len(records)*recordSize(r)); err != nil {
+		return nil, err
+	}
+	client, err := c.d.kafka.open(opts...)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	err = client.ProduceSync(ctx, r).FirstErr()
-	if err := c.audit(auth.Topic(in.Topic), fmt.Sprintf("a record at %d/%d", r.Partition, r.Offset), err); err != nil {
-		return nil, err
+	for _, result := range client.ProduceSync(ctx, records...) {
+		stored := result.Record
+		err = cmp.Or(err, c.audit(auth.Topic(r.Topic), fmt.Sprintf("a record at %d/%d", stored.Partition, stored.Offset), result.Err))
 	}
-	return &produceResponse{r.Offset, r.Partition, c.d.plainTextWarnings(ctx, r, choices)}, nil
+	for _, stored := range records {
+		all = append(all, written{Offset: stored.Offset, Partition: stored.Partition})
+	}
+	return all, err
 }

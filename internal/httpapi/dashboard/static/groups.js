@@ -1,14 +1,14 @@
 import { h, put, badge, count, href, link } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
-import { asOf, cutNote, nodeLink } from "./parts.js";
-import { action, ask, field, go, heading, place, post, select, where } from "./forms.js";
-import { needs } from "./permissions.js";
-import { behindColumn, progressCards, verdictColumn, verdictMark } from "./progress.js";
+import { asOf, nodeLink } from "./parts.js";
+import { go } from "./forms.js";
+import { groupHeading } from "./group-forms.js";
+import { behindColumn, groupMark, progressCards, verdictColumn } from "./progress.js";
 import { topicLink } from "./topics.js";
 
-/** @param {{group: string, group_type?: string, protocol_type?: string}} g */
-export const isQueue = (g) => g.group_type === "share" || g.protocol_type === "share";
+/** @param {{group: string, group_type?: string}} g */
+export const isQueue = (g) => g.group_type === "share";
 
 /** @param {{group: string}} g */
 export const groupLink = (g) => link(href(isQueue(g) ? "queue" : "group", { name: g.group }), g.group || "(no name)");
@@ -35,45 +35,40 @@ export const queues = (main) => list(main, true);
  * @param {boolean} shared
  */
 function list(main, shared) {
-  const live = h("span"), note = h("div"), title = shared ? "Queues" : "Groups";
+  const live = h("span"), title = shared ? "Queues" : "Groups";
   const table = new Table({
-    caption: title, key: (g) => g.group, filter: (g) => [g.group, g.state, g.progress?.verdict, g.topics].join(" "), sort: [1, true], mark: (g) => verdictMark(g.progress), controls: live,
+    caption: title, key: (g) => g.group, filter: true, sort: [1, true], mark: groupMark, controls: live,
     empty: shared ? "There are no queues. A queue is a share group: it appears when its first worker joins." : "There are no groups.",
     columns: [
-      { title: shared ? "Queue" : "Group", main: true, value: (g) => g.group, show: groupLink },
+      { title: shared ? "Queue" : "Group", order: "name", main: true, value: (g) => g.group, show: groupLink },
       verdictColumn,
-      { title: "Lag", num: true, value: (g) => g.lag, sign: (g) => g.unknown, show: (g) => h("span", {}, count(g.lag), g.unknown > 0 && badge("plain wide", "+ " + g.unknown + " unknown")) },
+      { title: "Lag", order: "lag", num: true, value: (g) => g.lag, sign: (g) => g.unknown, show: (g) => h("span", {}, count(g.lag), g.unknown > 0 && badge("plain", "+ " + g.unknown + " unknown")) },
       behindColumn,
       { title: shared ? "Workers" : "Members", num: true, wide: true, value: (g) => g.members },
-      { title: "Topics", wide: true, value: (g) => g.topics?.join() || null,
+      { title: "Topics", order: "topics", wide: true, value: (g) => g.topics?.join() || null,
         show: (g) => (g.topics?.length ? [g.topics.slice(0, 3).map((t, i) => [i > 0 && ", ", topicLink(t)]), g.topics.length > 3 && " and " + (g.topics.length - 3) + " more"] : "–") },
-      { title: "State", wide: true, value: (g) => g.state, show: (g) => stateBadge(g.state) },
-      !shared && { title: "Protocol", wide: true, value: (g) => g.group_type || null },
-      { title: "Coordinator", num: true, wide: true, value: (g) => g.coordinator, show: (g) => nodeLink(g.coordinator) },
+      { title: "State", order: "state", wide: true, value: (g) => g.state, show: (g) => stateBadge(g.state) },
+      !shared && { title: "Protocol", order: "protocol", wide: true, value: (g) => g.group_type || null },
+      { title: "Coordinator", order: "coordinator", num: true, wide: true, value: (g) => g.coordinator, show: (g) => nodeLink(g.coordinator) },
     ].filter(Boolean),
   });
-  main.append(h("h1", {}, shared ? "Queues" : "Consumer groups"), h("section", { class: "card" }, note, table.element),
+  main.append(h("h1", {}, shared ? "Queues" : "Consumer groups"), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "Lag counts the records that are not yet processed. Behind is the age of the oldest of them."));
-  const poll = new Poll("/api/dashboard/groups", null, 2000, (p) => {
-    if (p.value) {
-      put(note, p.value.cut + p.value.failed, () => [cutNote(p.value.cut), cutNote(p.value.failed)]);
-      table.set(p.value.groups.filter((g) => isQueue(g) === shared));
-    }
-    table.element.classList.toggle("stale", p.stale);
-    watched(live, p);
-  });
+  const poll = new Poll("/api/dashboard/groups", { kind: shared ? "queue" : "group" }, 2000, (p) => watched(live, p));
+  table.followPages(poll, (page) => page.groups);
   return { title, table, update() {}, tick: () => watched(live, poll), end: () => poll.end() };
 }
 
 /**
  * @param {string} caption
  * @param {string} empty
- * @param {(member: {member_id: string}) => string} mark
+ * @param {ReturnType<typeof progressCards>} progress
  */
-export const membersTable = (caption, empty, mark) => new Table({
-  caption, key: (m) => m.member_id, empty, mark,
+export const membersTable = (caption, empty, progress) => new Table({
+  caption, key: (m) => m.member_id, empty, mark: progress.markMember, sort: [1, true],
   columns: [
     { title: "Member", main: true, value: (m) => m.member_id, sign: (m) => m.instance_id, show: (m) => [m.member_id, m.instance_id && h("p", { class: "meaning" }, "instance " + m.instance_id)] },
+    progress.stuckMember,
     { title: "Client", value: (m) => m.client_id },
     { title: "Host", wide: true, value: (m) => m.host },
     { title: "Protocol", wide: true, value: (m) => m.protocol || "classic" },
@@ -81,79 +76,33 @@ export const membersTable = (caption, empty, mark) => new Table({
   ],
 });
 
-/**
- * @param {"group" | "queue"} kind
- * @param {string} name
- * @param {() => object[]} offsets
- */
-export const groupHeading = (kind, name, offsets) => heading(name || "(no name)",
-  needs("read", "group", name, action("Reset offsets", () => reset(name, offsets()))), needs("delete", "group", name, action("Delete " + kind, () => remove(kind, name))));
-
 export function group(main, query) {
-  const name = query.get("name") || "", progress = progressCards(), members = membersTable("Members", "The group has no members.", progress.markMember);
+  const name = query.get("name") || "", progress = progressCards(), members = membersTable("Members", "The group has no members.", progress);
   const offsets = new Table({
-    caption: "Offsets", key: partitionName, filter: (o) => partitionName(o) + " " + (o.member_id || ""), mark: progress.markPartition, empty: "The group has no committed offsets and no assignments.",
+    caption: "Offsets", key: partitionName, filter: (o) => partitionName(o) + " " + (o.member_id || ""), mark: progress.markPartition, sort: [5, true],
+    empty: "The group has no committed offsets and no assignments.",
     columns: [
       partitionColumn,
       { title: "Committed", num: true, wide: true, value: (o) => o.committed, show: (o) => count(o.committed) },
       { title: "End", num: true, wide: true, value: (o) => o.end, show: (o) => count(o.end) },
       { title: "Lag", num: true, value: (o) => o.lag, show: (o) => count(o.lag) },
       progress.ageColumn,
+      progress.stuckPartition,
       { title: "Member", wide: true, value: (o) => o.member_id || null },
     ],
   });
   const cards = h("div", { class: "cards", hidden: true }, progress.elements[1],
     h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
   main.append(groupHeading("group", name, () => poll.value?.offsets || []), progress.elements[0], cards);
-  const poll = new Poll("/api/dashboard/group", { name }, 2000, ({ value: g, stale }) => {
+  const poll = new Poll("/api/dashboard/group", { name }, 2000, ({ value: g }) => {
     progress.tick(poll);
     if (!g) return;
     if (g.group_type === "share") return go(href("queue", { name }), true);
     cards.hidden = false;
     progress.update(g, [["Members", count(g.members.length)], ["State", stateBadge(g.state)],
       ["Protocol", [g.group_type, g.protocol_type !== "consumer" && g.protocol_type, g.protocol].filter(Boolean).join(", ")], ["Coordinator", nodeLink(g.coordinator)]]);
-    members.set(g.members);
-    offsets.set(g.offsets);
-    for (const t of [members, offsets]) t.element.classList.toggle("stale", stale);
   });
+  members.follow(poll, (g) => g.members);
+  offsets.follow(poll, (g) => g.offsets);
   return { title: "Group " + name, table: offsets, update() {}, tick: () => progress.tick(poll), end() { poll.end(); progress.end(); } };
-}
-
-/**
- * @param {"group" | "queue"} kind
- * @param {string} group
- */
-const remove = (kind, group) => ask("Delete " + kind + " " + group, "Delete", h("p", {}, kind === "queue"
-  ? "It forgets which jobs are done. Workers that use the name again start where share.auto.offset.reset says."
-  : "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says."),
-() => post("delete-group", { group }).then(() => go(href(kind + "s"))));
-
-// reset shows what would change, and then applies exactly that.
-function reset(group, offsets) {
-  const preview = h("div", { class: "preview" });
-  let plan = null;
-  const { form, button } = ask("Reset the offsets of " + group, "Preview", [
-    field("Partitions", select("partitions", [["", "all of the group"], ...[...new Set(offsets.map((o) => o.topic))].map((t) => [t, "all of " + t]), ...offsets.map((o) => o.topic + "/" + o.partition)])),
-    place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]), preview,
-  ], async (v) => {
-    if (plan) return post("reset-group", { group, plan }).finally(forget);
-    const [topic, partition] = v.partitions.split("/");
-    ({ plan } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to: where(v) }));
-    const table = new Table({ caption: "Preview", key: (r) => r.topic + "/" + r.partition, columns: [
-      { title: "Partition", main: true, value: (r) => r.topic + "/" + r.partition },
-      { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },
-      { title: "To", num: true, value: (r) => r.to, show: (r) => count(r.to) },
-      { title: "Effect", num: true, value: (r) => (r.from === null ? "–" : r.to === r.from ? "none" : (r.to < r.from ? "repeats " : "skips ") + count(Math.abs(r.to - r.from))) },
-    ] });
-    table.set(plan);
-    preview.replaceChildren(table.element);
-    button.textContent = "Reset";
-    return true;
-  });
-  function forget() {
-    plan = null;
-    preview.replaceChildren();
-    button.textContent = "Preview";
-  }
-  form.addEventListener("input", forget);
 }

@@ -2,7 +2,7 @@ import { h, badge, href, link, text } from "./dom.js";
 import { Table } from "./table.js";
 import { facts } from "./parts.js";
 import { field, go, heading, select } from "./forms.js";
-import { store } from "./store.js";
+import { Poll, store } from "./store.js";
 import { request } from "./request.js";
 
 /**
@@ -37,7 +37,7 @@ export function topicSchemas(topic) {
   read("/subjects", { subjectPrefix: `${topic}-` }).then((/** @type {string[]} */ all) => {
     const own = [`${topic}-key`, `${topic}-value`].filter((name) => all.includes(name));
     element.replaceChildren(h("span", {}, own.length ? own.map((name, i) => [i > 0 && ", ", subjectLink(name)]) : "none"));
-  }, (/** @type {Error} */ err) => { element.title = err.message; });
+  }, (/** @type {Error} */ err) => element.replaceChildren(h("span", { title: err.message }, "unknown")));
   return element;
 }
 
@@ -57,13 +57,10 @@ export function schemas(main) {
     caption: "Subjects", columns, sort: null, controls: null, empty: "There are no schemas that you may see. Serializers register them, and so does raftsman schema register.",
     key: (/** @type {Version} */ v) => v.subject, filter: (/** @type {Version} */ v) => `${v.subject} ${v.schemaType} ${v.id}`,
   });
-  const problem = h("p", { class: "problem", role: "alert" });
-  main.append(heading("Schemas"), h("section", { class: "card" }, problem, table.element));
-  read("/schemas", { latestOnly: "true", format: "omit" }).then((/** @type {Version[]} */ all) => table.set(all), (/** @type {Error} */ err) => {
-    text(problem, err.message);
-    table.element.hidden = true;
-  });
-  return { title: "Schemas", table, update() {} };
+  const poll = new Poll("/registry/schemas", { latestOnly: "true", format: "omit" }, 10000);
+  table.follow(poll);
+  main.append(heading("Schemas"), h("section", { class: "card" }, table.element));
+  return { title: "Schemas", table, update() {}, end: () => poll.end() };
 }
 
 /**
