@@ -197,7 +197,8 @@ func (b *browser) checkLists(address string) {
 // brokenTexts finds names, times and badges that take several lines although they would fit on one.
 const brokenTexts = `[...document.querySelectorAll("main :is(tbody th, tbody a, .badge, .nowrap, time, .facts dd)")].flatMap((e) => {
 	const text = e.firstChild?.nodeType === Node.TEXT_NODE && e.firstChild, range = new Range();
-	if (!text || text.length > 30 || (e.matches("dd") && text.data.split(" ").length > 2)) return [];
+	const isSentence = text && e.matches("dd") && / [a-z]/i.test(text.data);
+	if (!text || text.length > 30 || isSentence) return [];
 	range.selectNode(text);
 	return new Set([...range.getClientRects()].map((r) => Math.round(r.top))).size > 1 ? [text.data] : [];
 })`

@@ -130,8 +130,6 @@ func checkLogins(s *site, u user) {
 	u.does(`document.querySelector("#logout").click()`)
 	u.sees(pageText, "You are logged out")
 
-	u.does("(document.body.replaceChildren(), setTimeout(() => location.reload()))")
-	u.isLoggedOut()
 	for range 2 { // the page that had the password in its address, and the other node's
 		u.does("(document.body.replaceChildren(), setTimeout(() => history.back()))")
 		u.isLoggedOut()
@@ -150,6 +148,8 @@ func checkLogins(s *site, u user) {
 	reader.Password = viewerPassword
 	logOutAs(s.t, reader, first)
 	u.sees(pageText, "You are logged out")
+	u.does("(document.body.replaceChildren(), setTimeout(() => location.reload()))")
+	u.isLoggedOut()
 
 	u.logsIn("leaver", first, "")
 	s.admin("user", "delete", "leaver", "--yes")
