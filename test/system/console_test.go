@@ -153,7 +153,7 @@ func isDenied(b *browser, home string) {
 	}
 	b.looks("denied")
 	b.open(home + "/ui/records?topic=orders&key=order-1")
-	b.sees(".problem", "lacks the permission read")
+	b.sees(".problem:not(:empty)", "lacks the permission read")
 	b.clean("403")
 }
 

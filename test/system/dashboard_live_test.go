@@ -167,7 +167,7 @@ func nodeKilled(t *testing.T, c *cluster, b *browser) {
 func served(t *testing.T, c *cluster, b *browser) {
 	b.open("http://" + c.HTTP[0] + "/ui/")
 	eval[any](b, "void (window.loaded = true)")
-	b.clean()
+	b.clean("/api/dashboard/groups") // while their coordinator was down
 	c.Node(1).MustKill()
 	killed := time.Now()
 	b.until("the page to say that it is stale", `document.documentElement.dataset.link === "lost" && !document.querySelector("#banner").hidden`, 10*time.Second)
