@@ -64,9 +64,6 @@ stored as its JSON text, binary data goes in key_base64 and value_base64, and "v
 a tombstone. A timestamp is RFC 3339 or milliseconds. Topic and offset are ignored, and so is
 the partition unless you give --keep-partitions.
 
-Clients differ in which partition they choose for a key. So after tombstones without a partition,
-the command reads the topic, and repeats them in each other partition that has their keys.
-
 --value-schema and --key-schema encode JSON as Avro, Protobuf or JSON Schema, with a schema that
 the registry already has. The lines of consume --decode --format json name their own schemas.
 
@@ -211,15 +208,9 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 
 	began := time.Now()
 	s := &sender{client: client, large: large, in: in, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}, notes: cmd.ErrOrStderr()}
-	if byKey := p.partition < 0 && !p.keepPartitions; byKey && in.partitions > 1 {
-		s.deleted = &deletedKeys{keys: make(map[string]bool)}
-	}
 	stop := output.Live(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("%d written", s.summary().Records) })
 	err = s.sendAll(cmd.Context(), source)
 	stop()
-	if err == nil {
-		err = p.deleteElsewhere(cmd, in, s.deleted)
-	}
 	sum := s.summary()
 	sum.Topic, sum.Seconds = topic, time.Since(began).Seconds()
 	if p.output == "table" || sum.Blank > 0 {

@@ -59,9 +59,8 @@ type sender struct {
 	mu      sync.Mutex
 	stopped bool // no further record is sent
 	sum     produceSummary
-	sent    int64        // records
-	last    int64        // the last line that was sent or skipped
-	deleted *deletedKeys // nil if a flag chooses the partitions, or there is only one
+	sent    int64 // records
+	last    int64 // the last line that was sent or skipped
 	first   failedRecord
 	refused *kgo.Record // one that got POLICY_VIOLATION
 }
@@ -149,7 +148,6 @@ func (s *sender) admit(l inputLine) (int64, error) {
 		s.sum.Blank++
 	default:
 		s.sent++
-		s.deleted.note(l.record)
 		s.pending.Add(1)
 	}
 	s.last = l.number

@@ -34,7 +34,7 @@ func (c *call) tombstonePartitions(ctx context.Context, r *kgo.Record) (partitio
 		err = fmt.Errorf("the topic could not be read within %v", keyScanTimeout)
 	}
 	if err != nil {
-		return nil, "", notAttempted{fmt.Errorf("find the key's partition: %w; search for the key and choose its partition, or use raftsman produce", err)}
+		return nil, "", notAttempted{fmt.Errorf("find the key's partition: %w; search for the key and choose its partition", err)}
 	}
 	if len(partitions) == 0 {
 		warning = "No record has this key" + fallback
