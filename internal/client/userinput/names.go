@@ -64,8 +64,14 @@ func checkUser(name, wildcardRemedy string) error {
 	case hasKind && strings.EqualFold(kind+":", auth.GroupPrefix):
 		return fmt.Errorf("%.100q is a group: name a user", name)
 	}
+	if wildcardHost.MatchString(name) && strings.Count(name, auth.Wildcard) == 1 {
+		return checkLiteral("user name", strings.ReplaceAll(name, auth.Wildcard, "_"), wildcardRemedy)
+	}
 	return checkLiteral("user name", name, wildcardRemedy)
 }
+
+// wildcardHost finds the subject of a wildcard certificate, such as CN=*.example.com. Its * is part of the user's name.
+var wildcardHost = regexp.MustCompile(`(?:^|CN=)\*\.[\w-]+\.\w`)
 
 // checkLiteral refuses a name that is compared byte for byte, and that looks like a pattern or like another name.
 func checkLiteral(what, name, wildcardRemedy string) error {

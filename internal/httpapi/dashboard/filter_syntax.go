@@ -28,12 +28,15 @@ var (
 	operatorInPath = regexp.MustCompile(`(?i)[&|,;()~*"]|\s(?:and|or|in|is|like|contains)\s|^not\s`)
 
 	quotedValue = regexp.MustCompile(`(?s)^(?:` + doubleQuoted + `|'[^']*')$`)
-	// operatorInValue finds the rest of an operator such as =>, or a second condition. Base64 may end in =.
-	operatorInValue = regexp.MustCompile(`(?i)[&|,;<>]|^[=~]|=[^=]|^(?:[-+.\d]+|true|false|null)\s+(?:and|or)\s`)
+	// operatorInValue finds the rest of an operator such as =>, a second condition, or a range. Base64 may end in =.
+	operatorInValue = regexp.MustCompile(`(?i)[&|,;<>]|^[=~!]|=[^=]|\s(?:and|or)\s|^[-+.\d]*\d\.\.[-+.\d]+$`)
 	// secondRegexp finds the end of one regular expression, and a condition with another.
 	secondRegexp = regexp.MustCompile(`[^\\]/[\s&|,;]+[\w.\[\]$ ]+!?=\s*/`)
 	dateLike     = regexp.MustCompile(`^\d{4}-\d\d?-\d\d?(?:[ T]\d.*)?$`)
+	// unreadTime finds a relative time, and a date with slashes. As text, they would be ordered wrongly.
+	unreadTime = regexp.MustCompile(`^@?[-+](?:\d+[smhdw])+$|^\d{1,4}/\d\d?/\d{1,4}\b`)
 
+	errUnreadTime = errors.New("write a time as 2027-01-05 or 2027-01-05T07:30:00Z; to compare it as text, put it in quotes")
 	errConditions = fmt.Errorf("write up to %d conditions such as customer.city=Paris && total>100", maxConditions)
 	errOperators  = errors.New("compare with =, !=, <, <=, > or >=, join conditions with &&, and write alternatives as status=/paid|open/; if all this is one name or value, put it in quotes")
 )
@@ -82,6 +85,8 @@ func parseCondition(typed string) (c condition, err error) {
 		if value[0] == '\'' {
 			c.text = value[1 : len(value)-1]
 		}
+	case strings.ContainsAny(operator, "<>") && unreadTime.MatchString(value):
+		err = errUnreadTime
 	default:
 		err = checkBareValue(value)
 	}

@@ -83,7 +83,7 @@ func TestFieldConditions(t *testing.T) {
 		"id=9007199254740993": "9007199254740993", "id=9007199254740992": "-", "id>9007199254740992": "9007199254740993",
 		"total=12.5": "12.50", "total<=12.5": "12.50", "total<9": "-", "zip=7": "-", "zip=007": `"007"`, "zip>6": `"007"`,
 		"items.sku=b": `"b"`, "items[1].sku=b": `"b"`, "items.0.sku=b": "-", "sku=b": "-", "tags=y": `"y"`, "none=[]": "[]",
-		"status!=salt and pepper": `"paid"`, `status!="a or b=c"`: `"paid"`, "status!='=a||b'": `"paid"`, "status=/x||paid/": `"paid"`,
+		`status!="salt and pepper"`: `"paid"`, `status!="a or b=c"`: `"paid"`, "status!='=a||b'": `"paid"`, "status=/x||paid/": `"paid"`,
 		`status!="a, b & c"`: `"paid"`, "status!=YQ==": `"paid"`, "items[*].sku=a": `"a"`, `status!="2027-02-30"`: `"paid"`, `a.b={"c":null}`: `{"c":null}`,
 		"a.b.c=null": "null", "a.b": `{"c":null}`, "missing": "-", "missing!=1": "-",
 		"status=paid && total>10": `"paid"|12.50`, "status=paid && total>20": "-", "status=paid&&total>10": `"paid"|12.50`, `status!="a&&b"`: `"paid"`,

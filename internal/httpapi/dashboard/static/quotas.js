@@ -22,6 +22,12 @@ const limits = [
 /** @param {Quota} q */
 const entity = (q) => [q.user && `user ${q.user}`, q.client_id && `client id ${q.client_id}`, q.ip && `address ${q.ip}`].filter(Boolean).join(", ");
 
+/**
+ * A listed quota as a request names it. The node removes one "User:", which a stored name may begin with.
+ * @param {Quota} q
+ */
+const asListed = (q) => ({ ...q, user: q.user && `User:${q.user}` });
+
 /** @param {Quota} q */
 const limitLines = (q) => limits.filter((l) => l.name in q.limits).map(({ name, title }) =>
   h("div", {}, h("span", { class: "dim" }, `${title}: `), h("span", { class: "nowrap" }, name.endsWith("byte_rate") ? bytes(q.limits[name]) : String(q.limits[name]))));
@@ -56,7 +62,7 @@ export function quotas(main) {
   }
 
   /** @param {Quota} q */
-  const remove = (q) => ask(`Delete the quota of ${entity(q)}`, "Delete", h("div", {}, limitLines(q)), () => save(q, limits.map(({ name }) => [name, ""])));
+  const remove = (q) => ask(`Delete the quota of ${entity(q)}`, "Delete", h("div", {}, limitLines(q)), () => save(asListed(q), limits.map(({ name }) => [name, ""])));
 
   /** @param {Quota} [q] */
   function edit(q) {
@@ -65,7 +71,7 @@ export function quotas(main) {
       !q && h("div", { class: "columns" }, field("User", input("user")), field("Client id", input("client_id")), field("IP address", input("ip"))),
       limits.map((l) => field(l.title, input(l.name, { value: q?.limits[l.name], placeholder: "not set" }), l.hint)),
     ], (v, { changed }) => {
-      const quota = q ?? { user: v.user, client_id: v.client_id, ip: v.ip, limits: {} };
+      const quota = q ? asListed(q) : { user: v.user, client_id: v.client_id, ip: v.ip, limits: {} };
       return save(quota, limits.filter(({ name }) => changed.includes(name)).map(({ name }) => [name, v[name]]));
     }, { edits: true });
   }
