@@ -23,7 +23,9 @@ func TestOffsetsTopicGrows(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, nil)
 	adm := c.admin(t)
-	c.create(t, adm, "orders", 1)
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil { // a factor that nobody chose would rise too
+		t.Fatal(err)
+	}
 	testwait.True(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
 	view := c.metadata(t)
 	view.await("the topic", func(v *cluster.View) bool { return v.Topics.Get("__consumer_offsets").ReplicationFactor == 1 })
