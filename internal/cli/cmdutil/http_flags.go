@@ -66,7 +66,7 @@ func (e *responseError) Error() string {
 		return e.said.Error()
 	}
 	if e.unknownRoute {
-		return e.request + ": the server has no such route; give --http the address of a node of this version, and not of a gateway"
+		return e.request + ": 404, the server has no such route; give --http the address of a node of this version, and not of a gateway"
 	}
 	return fmt.Sprintf("%s: %d %s", e.request, e.status, e.said.Text)
 }
