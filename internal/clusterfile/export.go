@@ -89,7 +89,7 @@ func (s *state) dropRefused(of string, set settings, find func(string) (*config.
 }
 
 // dropRefusedAccess removes what Parse would refuse. A Kafka's export is for another cluster, so it also loses
-// what a plan would refuse to add.
+// what a plan would refuse to add. A valid deny always stays: its odd name may be a real one, so the operator decides.
 func (s *state) dropRefusedAccess() {
 	checkACL := auth.ACL.Validate
 	checkEntity := auth.Entity.Validate
@@ -98,6 +98,9 @@ func (s *state) dropRefusedAccess() {
 		checkEntity = func(e auth.Entity) error { return cmp.Or(e.Validate(), userinput.CheckEntity(e)) }
 	}
 	for a := range s.acls {
+		if a.Permission == auth.Deny && a.Validate() == nil {
+			continue
+		}
 		if err := checkACL(a); err != nil {
 			s.leaveOut("the ACL (%s): %v", a, err)
 			delete(s.acls, a)
