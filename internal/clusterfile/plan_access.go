@@ -103,7 +103,8 @@ func (p *planner) planACLs() {
 
 func (p *planner) checkACL(a auth.ACL, line int, exists bool) {
 	err := userinput.CheckACL(a)
-	if err == nil && userinput.ForGroup(a) && (p.have.caller == nil || !p.have.caller.ReadsGroups) {
+	readsGroups := p.have.caller != nil && p.have.caller.ReadsGroups
+	if err == nil && userinput.ForGroup(a) && !readsGroups {
 		err = userinput.ErrGroupsIgnored
 	}
 	p.objectTo(line, err, exists)

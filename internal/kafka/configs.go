@@ -45,7 +45,9 @@ func (s *controlServer) authorizeDeadLetters(x *exchange, c *backend.ConfigChang
 		c.Authors = map[string]string{config.DeadLetterTopic: x.caller.Author(), config.DeadLetterCopy: x.caller.Author()}
 	}
 	for _, op := range c.Ops {
-		if topic := strings.TrimSpace(op.Value); c.Resource.Type == backend.ConfigGroup && op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != "" {
+		topic := strings.TrimSpace(op.Value)
+		setsDeadLetterTopic := op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != ""
+		if c.Resource.Type == backend.ConfigGroup && setsDeadLetterTopic {
 			return s.opts.Gate.Authorize(x.caller, x.api.name, auth.Write, auth.Topic(topic))
 		}
 	}

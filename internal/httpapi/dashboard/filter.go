@@ -52,7 +52,10 @@ func (f *filter) wants(ctx context.Context, r *decodedRecord) bool {
 		doubt = why
 		return doubt == noGap
 	}
-	if !f.WantsHeaders(r.Record) || lacks(f.Key, schema.Key) || lacks(f.Value, schema.Value) || slices.ContainsFunc(f.fields, unmet) {
+	if !f.WantsHeaders(r.Record) || lacks(f.Key, schema.Key) {
+		return false
+	}
+	if lacks(f.Value, schema.Value) || slices.ContainsFunc(f.fields, unmet) {
 		return false
 	}
 	r.gap = doubt

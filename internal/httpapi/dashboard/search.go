@@ -145,7 +145,9 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.Exact && (s.Follow || s.Next != nil || s.Export != "" || s.Key+s.Value+s.Header+s.Field != "") {
+	filters := s.Key+s.Value+s.Header+s.Field != ""
+	readsOn := s.Follow || s.Next != nil || s.Export != ""
+	if s.Exact && (filters || readsOn) {
 		return badRequest{errors.New("exact cannot be combined with a filter, follow, next or export")}
 	}
 	if s.Limit <= 0 || s.Limit > maxMatches {

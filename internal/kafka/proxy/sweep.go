@@ -16,7 +16,9 @@ func (v *view) sweepLocked() {
 	if now.Sub(v.swept).Abs() < sweepInterval {
 		return
 	}
-	v.swept, v.groups, v.missing = now, make(map[kafka.CoordinatorKey]int32), make(map[topicKey]absence)
+	v.swept = now
+	v.groups = make(map[kafka.CoordinatorKey]int32)
+	v.missing = make(map[topicKey]absence)
 	for name, t := range v.topics {
 		if t.stale {
 			delete(v.topics, name)
