@@ -17,7 +17,8 @@ type ShardStatus struct {
 	Hot []uint32 `json:"hot,omitempty"`
 	// Busy says that the shard takes too many bytes to be merged.
 	Busy bool `json:"busy,omitempty"`
-	// Overloaded says that the shard keeps a core of its leader busy, which has another to spare.
+	// Overloaded says that two shards would carry more. This one keeps a core of its leader busy, which has
+	// another to spare, or its writes wait for earlier entries to commit.
 	Overloaded bool `json:"overloaded,omitempty"`
 	// Stopped says that the leader can apply no more entries. It leads only while no other replica can.
 	Stopped bool `json:"stopped,omitempty"`

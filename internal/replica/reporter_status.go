@@ -133,7 +133,8 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 			shard := o.Machine.(*partition.Shard)
 			s.Partitions, s.Moving = len(shard.Partitions()), g.Compare(o.Reached()) > 0
 			s.ManifestBytes, s.Hot, s.Busy = shard.ManifestBytes()>>20<<20, shard.Hot(), shard.Busy()
-			s.Overloaded, s.Stopped = shard.Overloaded() && hasSpareCore(rep.Cores, rep.busyShards(), rep.Host.Net().Lateness()), o.Group().Stopped() != nil
+			s.Overloaded = rep.gainsFromSplit(shard)
+			s.Stopped = o.Group().Stopped() != nil
 		}
 		if all == nil {
 			all = make(map[int32]cluster.ShardStatus)
@@ -141,24 +142,6 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 		all[number], newest = s, max(newest, g.ModRevision)
 	}
 	return all, newest
-}
-
-// starvedLateness is how late timers fire on a node whose threads wait for a core.
-const starvedLateness = 2 * time.Millisecond
-
-// hasSpareCore reports whether a node has more cores than busy shards, and gets to use them. If not, a
-// split would only add work.
-func hasSpareCore(cores, busyShards int, lateness time.Duration) bool {
-	return busyShards < cores && lateness < starvedLateness
-}
-
-func (rep *Reporter) busyShards() (busy int) {
-	for _, r := range rep.Replicas.Replicas() {
-		if shard, ok := r.Machine.(*partition.Shard); ok && shard.Busy() {
-			busy++
-		}
-	}
-	return busy
 }
 
 // keepEqual prefers the old of two equal maps, because comparing a map with itself is quick.

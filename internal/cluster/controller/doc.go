@@ -43,7 +43,9 @@
 //   - it exceeds 32 GiB, or its snapshot 4 MiB, which is about 20,000 producers;
 //   - one of its partitions receives 16 MiB/s for a minute;
 //   - applying its entries takes half of ten seconds, and its leader has more cores than shards that receive
-//     1 MiB/s. A node that waits for its cores or its disk gains nothing from a split, and gets none;
+//     1 MiB/s. A node that lacks cores or disk bandwidth gains nothing from a split, and gets none;
+//   - a full entry of writes to several partitions waits for earlier entries half of the time, for 30 s, while the shard
+//     commits 4 MiB/s and its leader leads fewer than four shards that receive 1 MiB/s. The same exception applies;
 //   - no whole shard is small enough to spread a topic, to balance the nodes, or to fit on the node that must take it.
 //
 // The balancer merges shards up to 256 partitions and 8 GiB. It skips those that receive 1 MiB/s, have a

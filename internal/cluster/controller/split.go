@@ -131,7 +131,7 @@ func (w *world) tookOver(g *raftGroup) bool {
 	return g.settled() && (w.fits(g, g.Replicas) == w.lives(g.Replicas) || w.facts.clusterNow().Sub(g.Split.At) > splitSyncTimeout)
 }
 
-// splitLarge halves the shards that have outgrown their bounds or a core, and splits hot partitions off.
+// splitLarge halves the shards that have outgrown their bounds or are overloaded, and splits hot partitions off.
 func splitLarge(w *world) {
 	for _, g := range w.shards {
 		switch {
@@ -145,7 +145,7 @@ func splitLarge(w *world) {
 				w.split(g, g.partitions[i:i+1], "it is busy enough to be alone")
 			}
 		case g.status.Overloaded && g.status.Busy: // one that is not Busy would be merged again
-			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "applying that one's entries takes half of the time")
+			w.split(g, half(g.partitions, func(m *partition) int64 { return m.bytes + 1 }), "that one's writes wait for its core or for its commits")
 		}
 	}
 }

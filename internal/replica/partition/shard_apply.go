@@ -14,11 +14,13 @@ var void = &outcome{err: ErrNotLeader}
 func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
-	began, responses := time.Now(), make([]any, len(entries))
+	sample := loadSample{began: time.Now(), backlog: s.group.queue.hasBacklog()}
+	responses := make([]any, len(entries))
 	for i, l := range entries {
 		if l.Type != raft.LogCommand {
 			continue
 		}
+		sample.bytes += len(l.Data)
 		if s.broken == nil {
 			var err error
 			if responses[i], err = s.apply(l); err != nil {
@@ -45,7 +47,9 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 		s.reannounce = false
 		s.announceAll()
 	}
-	s.load.add(began, time.Now(), s.cfg.Segments.Writer.Waits())
+	sample.ended = time.Now()
+	sample.waits = s.cfg.Segments.Writer.Waits()
+	s.load.add(sample)
 	return responses
 }
 
