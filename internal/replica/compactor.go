@@ -168,7 +168,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 		Memory: memory,
 		Wait: func(ctx context.Context, bytes int) error {
 			defer jobs.Compaction.Begin(c.Board, key)
-			return c.Scheduler.Follow(ctx, c.pace, int64(bytes))
+			return c.Scheduler.Compact(ctx, c.pace, int64(bytes))
 		},
 	})
 	if err != nil {
@@ -288,7 +288,7 @@ func (m *compactionMetrics) add(stats seglog.CompactStats, took time.Duration, e
 
 // CompactorOptions configure a Compactor.
 type CompactorOptions struct {
-	CompactionRate   int64 // bytes per second; 0 or less: no limit
+	CompactionRate   int64 // bytes per second; 0: what the Scheduler allows; negative: no limit
 	CompactionMemory int64
 	Registerer       prometheus.Registerer
 	Replicas         *Manager

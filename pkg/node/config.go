@@ -158,8 +158,9 @@ type Config struct {
 	CatchUpConcurrency int
 
 	// CompactionRate is how many bytes a second the node reads and writes to compact
-	// topics, all of them together (--compaction-rate). Default 50 MiB; -1 (0 for
-	// the flag) is no limit, else at least 1 MiB.
+	// topics, all of them together (--compaction-rate). -1 (0 for the flag) is no
+	// limit, else at least 1 MiB. Default: 50 MiB, and more to keep up with the writes
+	// or while producers' latency holds.
 	CompactionRate int64
 	// CompactionMemory bounds what compaction takes to remember keys, in bytes
 	// (--compaction-memory). A key takes 32 bytes; if not all keys fit that were
@@ -500,7 +501,6 @@ func (c *Config) setDefaults() {
 	or(&c.RaftStore, RaftStoreWAL)
 	or(&c.CatchUpRate, 100<<20)
 	or(&c.CatchUpConcurrency, 2)
-	or(&c.CompactionRate, 50<<20)
 	or(&c.ScrubRate, 4<<20)
 	or(&c.ScrubPause, time.Minute)
 	or(&c.ShardsPerNode, 1)

@@ -298,7 +298,7 @@ func (c *Config) validateRaft(p *problems) {
 	if c.CatchUpConcurrency < 1 || c.CatchUpConcurrency > 64 {
 		p.add("--catchup-concurrency", c.CatchUpConcurrency, "use 1 to 64")
 	}
-	if c.CompactionRate != -1 && c.CompactionRate < minCatchUpRate {
+	if c.CompactionRate != -1 && c.CompactionRate != 0 && c.CompactionRate < minCatchUpRate {
 		p.add("--compaction-rate", c.CompactionRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)
 	}
 	if c.MemoryLimit < 128<<20 {

@@ -50,6 +50,9 @@ func (f *nodeFlags) fitted() node.Config {
 			*size = 0
 		}
 	}
+	if f.from["compaction-rate"] == "default" {
+		c.CompactionRate = 0
+	}
 	if f.from["rebalance-rate"] == "default" {
 		c.RebalanceRate = 0
 	}

@@ -21,6 +21,18 @@ func TestRebalanceLimitsAdaptOnlyIfUnset(t *testing.T) {
 	check(50<<20, 0, "")
 }
 
+func TestCompactionRateAdaptsOnlyIfUnset(t *testing.T) {
+	for file, want := range map[string]int64{"": 0, "compaction-rate: 50MiB\n": 50 << 20, "compaction-rate: 0\n": -1} {
+		flags, _, err := settingsFor(t, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := flags.fitted().CompactionRate; got != want {
+			t.Errorf("%q: CompactionRate is %d, want %d", file, got, want)
+		}
+	}
+}
+
 func TestDefaultOfShardsPerNodeIsOne(t *testing.T) {
 	for file, want := range map[string]int{"": 1, "shards-per-node: 1\n": 1, "shards-per-node: 4\n": 4, "shards-per-node: 0\n": -1} {
 		flags, _, err := settingsFor(t, file)

@@ -110,7 +110,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.MirrorCredentialsDir, "mirror-credentials-dir", "", "directory of profile files, NAME.yaml, with which mirrors log in to their sources (default: none)")
 	f.Int64Var(&n.catchUpRate, "catchup-rate", 100<<20, "total bytes per second of segments sent to followers that are far behind; 0: no limit")
 	f.IntVar(&c.CatchUpConcurrency, "catchup-concurrency", 2, "maximum followers that receive segments at once")
-	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "total bytes per second that compaction reads and writes; 0: no limit")
+	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "total bytes per second that compaction reads and writes; unless set, it grows with the writes, and while producers' latency holds; 0: no limit")
 	f.Int64Var(&n.scrubRate, "scrub-rate", 4<<20, "bytes per second read in the background to find and repair corrupt segments; 0: off")
 	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes of memory for the keys of a compaction; the default is lower with little memory")
 	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes per second that the node sends, and receives, to move or rebuild replicas; unless set, it grows while producers' latency holds; 0: no limit")

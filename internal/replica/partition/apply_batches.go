@@ -86,6 +86,9 @@ func (p *Partition) appendAt(b record.Batch, base int64, e entry) error {
 	}
 	p.next = base + int64(b.LastOffsetDelta()) + 1
 	p.state.active.begin(p.log, e.time)
+	if p.currentSettings().CleanupCompact {
+		p.cfg.Segments.Writer.Scheduler().Dirtied(int64(len(b)))
+	}
 	if b.LogAppendTime() && !p.state.foreign() {
 		p.state.appendTime = max(p.state.appendTime, b.MaxTimestamp())
 	}

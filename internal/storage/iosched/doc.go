@@ -13,6 +13,10 @@
 // higher. Only the sender paces catching up, because a limit at the receiver would override the
 // sender's setting.
 //
+// Compaction shares the governor's rate with scrubbing, catching up and uploads. On top of that it gets four
+// times what compacted partitions receive, even if latency has risen, because they would otherwise fill the
+// disk. Writes to other partitions earn it nothing.
+//
 // # Non-obvious
 //
 //   - An explicit --rebalance-rate, or 0 for --catchup-rate or --compaction-rate, replaces the

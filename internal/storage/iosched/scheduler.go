@@ -3,6 +3,7 @@ package iosched
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -20,6 +21,9 @@ const (
 	// log's next file while half of the current one fills.
 	upkeepFactor  = 3
 	minUpkeepRate = 32 << 20
+	// compactionFactor is what compaction reads and writes for each new byte, if it starts when half of a
+	// partition is dirty: it reads the dirty half for its keys, then both halves, and writes one.
+	compactionFactor = 4
 	// maxUpkeepWait bounds how late upkeep notices that it has become urgent.
 	maxUpkeepWait = 100 * time.Millisecond
 	// burst is how much unused time a lane saves, so that small operations seldom sleep.
@@ -40,12 +44,14 @@ type Scheduler struct {
 	// Commits and Appends are what producers wait for: on a leader, and on a voting follower.
 	Commits, Appends Latency
 
+	dirtied atomic.Int64 // in this interval
+
 	mu           sync.Mutex
 	log          Log
 	logRate      int64 // bytes per second; 0 while the foreground is idle
 	upkeep, bulk lane
 	moves        [2]lane
-	credit       int64 // bytes that Follow may still pass in this interval
+	credits      [creditKinds]int64 // bytes that are left in this interval
 	spreads      spreads
 	stalls       stalls
 }
@@ -79,11 +85,14 @@ func (s *Scheduler) Run(ctx context.Context, log Log) {
 	g := governor{Floor: MinBulkRate, Latencies: []*Latency{&s.Commits, &s.Appends}}
 	for last, before := time.Now(), written(); pace.Sleep(ctx, adjustInterval) == nil; {
 		now, total := time.Now(), written()
+		logged := int64(total - before)
 		perSecond := func(bytes int64) int64 { return int64(float64(bytes) / now.Sub(last).Seconds()) }
 		s.mu.Lock()
-		s.log, s.credit = log, int64(total-before)
+		s.log = log
+		s.credits[followCredit] = logged
+		s.credits[compactCredit] = compactionFactor * s.dirtied.Swap(0)
 		used := max(s.bulk.used, s.moves[Send].used, s.moves[Receive].used)
-		s.setRatesLocked(g.Adjust(now, perSecond(used)), perSecond(s.credit))
+		s.setRatesLocked(g.Adjust(now, perSecond(used)), perSecond(logged))
 		s.mu.Unlock()
 		last, before = now, total
 	}
@@ -124,24 +133,43 @@ func (s *Scheduler) Upkeep(bytes int64) {
 // Bulk paces work without a deadline, such as scrubbing and repair. limit is the work's own setting, or nil.
 // If its rate is negative, the operator has asked for no limit, and the work does not wait.
 func (s *Scheduler) Bulk(ctx context.Context, limit *rate.Limiter, bytes int64) error {
-	return s.wait(ctx, limit, bytes, false)
+	return s.wait(ctx, limit, bytes, noCredit)
 }
 
-// Follow is Bulk for work that grows with the load, such as compaction and uploads. To keep up, it may
+// Follow is Bulk for work that grows with the load, such as uploads. To keep up, it may
 // also pass as many bytes as the log writes.
 func (s *Scheduler) Follow(ctx context.Context, limit *rate.Limiter, bytes int64) error {
-	return s.wait(ctx, limit, bytes, true)
+	return s.wait(ctx, limit, bytes, followCredit)
 }
 
-func (s *Scheduler) wait(ctx context.Context, limit *rate.Limiter, bytes int64, follows bool) error {
+// Dirtied reports that a compacted partition has grown by some bytes.
+func (s *Scheduler) Dirtied(bytes int64) {
+	if s != nil {
+		s.dirtied.Add(bytes)
+	}
+}
+
+// Compact is Bulk for compaction. To keep up, it may also pass what the bytes of Dirtied will cost it.
+func (s *Scheduler) Compact(ctx context.Context, limit *rate.Limiter, bytes int64) error {
+	return s.wait(ctx, limit, bytes, compactCredit)
+}
+
+// A creditKind says which bytes may pass beside the bulk lane.
+type creditKind int
+
+const (
+	noCredit creditKind = iota
+	followCredit
+	compactCredit
+	creditKinds
+)
+
+func (s *Scheduler) wait(ctx context.Context, limit *rate.Limiter, bytes int64, kind creditKind) error {
 	turn := time.Now()
 	if lifted := pace.Rate(limit) < 0; s != nil && !lifted {
 		s.mu.Lock()
-		var exempt int64
-		if follows {
-			exempt = min(bytes, s.credit)
-		}
-		s.credit -= exempt
+		exempt := min(bytes, s.credits[kind])
+		s.credits[kind] -= exempt
 		turn = s.bulk.reserve(turn, bytes-exempt)
 		s.mu.Unlock()
 	}

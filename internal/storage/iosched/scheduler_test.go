@@ -23,13 +23,17 @@ type steadyLog struct {
 	rate  int64
 	began time.Time
 	full  atomic.Int64
+
+	dirtyRate atomic.Int64 // the part of rate that goes to compacted partitions
+	ample     atomic.Bool  // its latency does not suffer
 }
 
 func (l *steadyLog) size() int64  { return int64(time.Since(l.began).Seconds() * float64(l.rate)) }
 func (l *steadyLog) Slack() int64 { return max(l.full.Load()-l.size(), 0) }
 
 func (l *steadyLog) Written() uint64 {
-	if l.BulkRate() > MinBulkRate {
+	l.Dirtied(l.dirtyRate.Load() / int64(time.Second/adjustInterval))
+	if l.BulkRate() > MinBulkRate && !l.ample.Load() {
 		l.Commits.Observe(time.Second)
 	} else if l.rate > 0 {
 		l.Commits.Observe(time.Millisecond)
@@ -91,6 +95,44 @@ func TestRates(t *testing.T) {
 			expect.That(l.Light()).Is(t, c.log == 1)
 		})
 	}
+}
+
+func TestCompactionAdapts(t *testing.T) {
+	compact := func(t *testing.T, l *steadyLog, mibs int, limit int64) {
+		limiter := pace.NewLimiter(limit)
+		for range mibs {
+			expect.NoError(t, l.Compact(t.Context(), limiter, mib))
+		}
+	}
+	for name, c := range map[string]struct {
+		log, dirty, limit int64 // MiB/s
+		want              float64
+	}{
+		"an idle disk":                 {want: math.Inf(1)},
+		"writes to other topics":       {log: 200, want: 50},
+		"writes to compacted topics":   {log: 200, dirty: 100, want: 450},
+		"a setting":                    {log: 200, dirty: 100, limit: 70, want: 70},
+		"a setting that lifts the cap": {log: 200, limit: -1, want: math.Inf(1)},
+	} {
+		beside(t, c.log, func(t *testing.T, l *steadyLog) {
+			l.dirtyRate.Store(c.dirty * mib)
+			began := time.Now()
+			compact(t, l, 10_000, c.limit*mib)
+			wantSeconds(t, name, began, 10_000/c.want)
+		})
+	}
+	beside(t, 10, func(t *testing.T, l *steadyLog) {
+		l.ample.Store(true)
+		compact(t, l, 5000, 0)
+		if got := l.BulkRate(); got < 1000*mib {
+			t.Errorf("the rate on a fast disk is %d MiB/s", got/mib)
+		}
+		l.ample.Store(false)
+		compact(t, l, 2000, 0)
+		began := time.Now()
+		compact(t, l, 2000, 0)
+		wantSeconds(t, "compaction beside slow commits", began, 2000/50)
+	})
 }
 
 func TestWaitsEnd(t *testing.T) {
