@@ -66,7 +66,7 @@ func connect(ctx context.Context, cfg *config, ps *processes, addrs []string, ce
 		return nil, err
 	}
 	k.codec = codecs[cfg.compression]
-	if cfg.size > usualSize {
+	if cfg.size > usualSize || cfg.unbatched {
 		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
 	}
 	err = ps.until(ctx, "all brokers", limit, func(ctx context.Context) error {

@@ -38,6 +38,8 @@ type config struct {
 	fillCache      bool
 	retain         int64
 	volume         volumeLimits
+	fs, images     string
+	unbatched      bool // each message is a batch
 
 	size, window, clients int
 	readBytes             int64
@@ -76,6 +78,8 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.Int64Var(&cfg.retain, "retain", 8<<30, "bytes that a node keeps of all partitions together; kfake at most an eighth of the memory")
 	f.Int64Var(&cfg.volume.operations, "volume-iops", 3000, "writes a second that each node's volume takes (limited, limited-*)")
 	f.Int64Var(&cfg.volume.bytes, "volume-bytes", 125e6, "bytes a second that each node's volume takes (limited, limited-*)")
+	f.StringVar(&cfg.fs, "fs", "", "xfs or ext4: give each node such a file system on a loop device, and count what that writes; needs root, and does not suit rebuilds")
+	f.StringVar(&cfg.images, "images", "", "directory for the files of loop devices (default: -dir); /dev/shm if the disk is slower than three limited volumes together")
 	f.IntVar(&cfg.size, "size", 1024, "bytes of a message, which can't be compressed")
 	f.IntVar(&cfg.window, "window", 1024, "messages outstanding, all partitions together (pipelined, failover, soak)")
 	f.IntVar(&cfg.clients, "clients", 16, "producers with connections of their own, at most one a partition (pipelined, failover, soak)")
@@ -105,6 +109,9 @@ func (cfg *config) check() (remove func(), err error) {
 	remove = func() {}
 	if _, ok := codecs[cfg.compression]; !ok {
 		return remove, fmt.Errorf("-compression %q: want none, gzip, snappy, lz4 or zstd", cfg.compression)
+	}
+	if _, ok := fileSystems[cfg.fs]; !ok && cfg.fs != "" {
+		return remove, fmt.Errorf("-fs %q: want xfs or ext4", cfg.fs)
 	}
 	for name := range strings.SplitSeq(cfg.systemNames, ",") {
 		i := slices.IndexFunc(systems, func(s system) bool { return s.name == name })

@@ -33,7 +33,9 @@ func deploy(ctx context.Context, cfg *config, s *system, w *workload) (*deployme
 		d.ps.limits = &cfg.volume
 	}
 	if w.ownDisk {
-		d.disk, err = newDisk(ctx, dir, cfg.room())
+		d.disk, err = newDisk(ctx, cfg, dir, cfg.room())
+	} else if cfg.fs != "" {
+		d.ps.newDisk = func(dir string) (*disk, error) { return newDisk(ctx, cfg, dir, cfg.retain+2*nodeOverhead) }
 	}
 	if err == nil {
 		d.client, err = s.start(ctx, cfg, d.ps)
@@ -53,6 +55,9 @@ func (d *deployment) remove() {
 	d.ps.stop()
 	for _, v := range d.ps.volumes {
 		v.remove()
+	}
+	for _, own := range d.ps.disks {
+		own.remove()
 	}
 	if d.disk != nil {
 		d.disk.remove()

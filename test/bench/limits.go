@@ -83,6 +83,9 @@ var limits = []limit{
 	{workload: "failover:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 	{workload: "election:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 
+	{workload: "large:16", figure: "device_bytes", most: true, bound: 1.2},
+	{workload: "limited-large:16", figure: "rate", than: baseSystem, bound: 1.6},
+
 	{workload: "transaction:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 	{workload: "transactions:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 

@@ -52,6 +52,9 @@ type processes struct {
 
 	limits  *volumeLimits // of each node; nil: none
 	volumes []*volume
+
+	newDisk func(dir string) (*disk, error) // for each node; nil: they share that of dir
+	disks   []*disk
 }
 
 // spawn starts a process that is stopped with the others.
@@ -60,8 +63,17 @@ func (ps *processes) spawn(role, name string, args ...string) error {
 	env := slices.DeleteFunc(child.Environ(ps.env...), func(v string) bool {
 		return strings.HasPrefix(v, "GOMEMLIMIT=") || strings.HasPrefix(v, "GOGC=")
 	})
+	data := ps.dir
+	if role == "node" && ps.newDisk != nil {
+		data = filepath.Join(ps.dir, name)
+		d, err := ps.newDisk(data)
+		if err != nil {
+			return err
+		}
+		ps.disks = append(ps.disks, d)
+	}
 	if role == "node" && ps.limits != nil {
-		v, err := newVolume(ps.dir, *ps.limits)
+		v, err := newVolume(data, *ps.limits)
 		if err != nil {
 			return err
 		}

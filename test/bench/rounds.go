@@ -109,6 +109,7 @@ func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *syst
 		r.Error = err.Error()
 		return r
 	}
+	cfg = cfg.suitedTo(w.workload)
 	d, err := kept.take(ctx, cfg, w, s)
 	if err != nil {
 		return failed(err)

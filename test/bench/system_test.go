@@ -100,6 +100,19 @@ func TestWorkloadsOfManyPartitions(t *testing.T) {
 	}
 }
 
+func TestDeviceBytesAreCounted(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("loop devices need root")
+	}
+	cfg := short(t, "raftsman", "large")
+	if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Figures["device_bytes"] <= 0 {
+		t.Errorf("%+v", r)
+	}
+	if left, err := os.ReadDir(cfg.dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v %v", left, err)
+	}
+}
+
 func TestOrdinaryLoadIsCounted(t *testing.T) {
 	cfg := short(t, "raftsman", "ordinary-1k")
 	r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0])

@@ -45,6 +45,14 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 	if err := t.counts.addPeerWrites(ctx, e.ps.peerPorts); err != nil {
 		return t, err
 	}
+	for _, d := range e.ps.disks {
+		writes, bytes, err := d.written()
+		if err != nil {
+			return t, err
+		}
+		t.counts["device_writes"] += float64(writes) / float64(len(e.ps.disks))
+		t.counts["device_mb_s"] += float64(bytes) / 1e6 / float64(len(e.ps.disks))
+	}
 	for _, p := range e.ps.nodes() {
 		if err := t.counts.addProcess(p.PID()); err != nil {
 			return t, err

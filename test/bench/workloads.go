@@ -14,6 +14,7 @@ type workload struct {
 	name       string
 	help       string
 	partitions int // unless told otherwise
+	batch      int // bytes of each message and batch, on XFS unless -fs says otherwise; 0: -size
 	run        func(ctx context.Context, e *env) (figures, error)
 	onDisk     bool // says nothing of a system in memory
 	once       bool // one long round
@@ -39,6 +40,8 @@ var workloads = []workload{
 	{name: "limited-commits", partitions: 1000, run: steadyWithCommits, limited: true, root: true, help: "the same while a group commits an offset up to 50 times a second"},
 	{name: "limited-compact", partitions: 1000, run: steadyWhileCompacting, limited: true, root: true, help: "the same while -read-bytes of another topic are compacted"},
 	{name: "limited-rebuild", partitions: 1000, run: starter(startSteadyBytes).besideRebuild, limited: true, root: true, help: "the same while a node with -read-bytes is rebuilt"},
+	{name: "large", partitions: 16, run: largeBatches, batch: 1_000_000, fresh: true, onDisk: true, root: true, help: "batches of 1 MB on XFS, as many as go through, and the device's bytes for each one stored; needs root"},
+	{name: "limited-large", partitions: 16, run: largeBatches, batch: 250_000, limited: true, root: true, help: "the same with 250 kB, and -volume-iops and -volume-bytes for each node"},
 	{name: "first-writes", partitions: 10000, run: firstWrites, fresh: true, help: "latency of 5,000 messages a second to new partitions, without a warm-up"},
 	{name: "producers", partitions: 16, run: manyProducers, help: "latency of 1,000 producers that share -rate"},
 	{name: "json-lz4", partitions: 16, run: smallJSON("lz4"), franzGo: true, help: "JSON messages of 192 bytes with lz4 and 5 ms of linger, as many as go through"},
@@ -199,6 +202,9 @@ func (e *env) count(ctx context.Context, l *load, span func() error) (figures, e
 	}
 	after, err := e.tally(ctx)
 	after.since(before, f)
+	if len(e.ps.disks) > 0 {
+		f["device_bytes"] = f["device_mb_s"] * 1e6 / (f["rate"] * float64(l.size))
+	}
 	if e.ps.store != nil { // well below 1, the uploads fall behind
 		f["uploaded"] = float64(after.uploaded-before.uploaded) / float64(n*uint64(l.size))
 	}
