@@ -112,10 +112,15 @@ func (s *Server) fetch(ctx context.Context, x *exchange, req *kmsg.FetchRequest)
 	op.run(ctx)
 }
 
-// run answers the request now, or has it wait.
+// run answers the request now, or has it wait. Waiting in the connection's writer saves a goroutine, the
+// growth of its stack, and a hand-over of the response.
 func (op *fetchOp) run(ctx context.Context) {
-	if !op.ready() {
-		op.x.conn.wg.Go(func() { op.wait(ctx) })
+	if op.ready() {
+		return
+	}
+	wait := func() { op.wait(ctx) }
+	if !op.x.conn.queue.delegate(wait) {
+		op.x.conn.wg.Go(wait)
 	}
 }
 

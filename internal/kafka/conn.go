@@ -199,8 +199,7 @@ func (c *conn) write() {
 		if clientGone(err) {
 			c.mute.Store(true)
 		} else if err != nil {
-			c.abort(fmt.Errorf("write: %w", err))
-			return
+			c.abort(fmt.Errorf("write: %w", err)) // the next take ends the loop
 		}
 	}
 }

@@ -34,7 +34,8 @@
 //  3. Requests are started in the order of arrival, each by its handler
 //     (handler.go). Produce and Fetch do not wait in the
 //     reader: Produce hands its batches over and is answered when they are
-//     committed, Fetch parks in a goroutine of its own, and requests of consumer
+//     committed, Fetch parks in the writer, or in a goroutine of its own if other
+//     requests are pending, and requests of consumer
 //     groups are queued for their coordinator (groups.go), which may keep a
 //     JoinGroup for minutes. Other handlers run in
 //     the reader, so that a client which creates a topic and writes to it

@@ -28,6 +28,7 @@ type queue struct {
 	state queueState
 	// lingering: the reader waits in awaitProduced.
 	lingering bool
+	delegated func() // what the writer is to run next; see delegate
 }
 
 type queueState int
@@ -113,12 +114,31 @@ func (q *queue) complete(x *exchange) {
 	}
 }
 
+// delegate has the writer run the rest of a request's handling, if that request is the only one pending.
+// The writer would otherwise just wait for it. It returns false if the caller must run it.
+func (q *queue) delegate(rest func()) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.state != queueOpen || q.count != 1 {
+		return false
+	}
+	q.delegated = rest
+	signal(q.wake)
+	return true
+}
+
 // take moves the answered exchanges at the head into dst, about maxBytes of
 // responses at most but at least one. It waits for the first, and returns
-// false when there will be none.
+// false when there will be none. It runs what was delegated, also after close.
 func (q *queue) take(dst []*exchange, maxBytes int) ([]*exchange, bool) {
 	for {
 		q.mu.Lock()
+		if rest := q.delegated; rest != nil {
+			q.delegated = nil
+			q.mu.Unlock()
+			rest()
+			continue
+		}
 		n, size := 0, 0
 		for n < len(q.items) && q.items[n].ready && (n == 0 || size < maxBytes) {
 			size += q.items[n].out.size
