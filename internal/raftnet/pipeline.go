@@ -141,6 +141,7 @@ func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 	}
 	p.term.Store(args.Term)
 	p.t.limitCommit(args)
+	p.batchCommits(args)
 	ctx, _ := p.t.beginAppend(args.Term)
 	if err := p.t.pace(ctx, p.peer, args.Entries); err != nil {
 		return nil, err

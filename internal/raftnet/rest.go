@@ -51,8 +51,10 @@ type rest struct {
 	over  chan struct{} // one place: the rest is to end
 
 	// These belong to the goroutine that sends.
-	sent  time.Time
-	timer *time.Timer
+	sent   time.Time
+	timer  *time.Timer
+	told   uint64 // the last commit index that was not held back (rest_commits.go)
+	toldAt time.Time
 
 	// These are guarded by rests.mu.
 	after uint64 // index of the last entry that it sent
@@ -60,8 +62,14 @@ type rest struct {
 }
 
 // SetMayRest lets followers whose answers are not needed be sent several entries at a
-// time, up to 50 ms late, while f says so. It needs SetCommitted, NoteStored and NoteCommitted. f must be quick.
+// time, up to 50 ms late, while f says so. The others then learn of commits as late. It needs
+// SetCommitted, NoteStored and NoteCommitted. f must be quick.
 func (t *Transport) SetMayRest(f func() bool) { t.rests.allowed.Store(&f) }
+
+func (s *rests) mayRest() bool {
+	allowed := s.allowed.Load()
+	return allowed != nil && (*allowed)()
+}
 
 // Hurry ends the rests that are under way: all followers are sent what there is.
 func (t *Transport) Hurry() {
@@ -160,7 +168,7 @@ func (t *Transport) enterRest(r *rest, after uint64) bool {
 	case <-r.over: // of an earlier rest
 	default:
 	}
-	if allowed := s.allowed.Load(); !r.spare.Load() || allowed == nil || !(*allowed)() || s.head.index >= after+restEntries {
+	if !r.spare.Load() || !s.mayRest() || s.head.index >= after+restEntries {
 		return false
 	}
 	r.after, r.bytes = after, 0
