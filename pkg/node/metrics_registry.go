@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 
@@ -21,7 +22,15 @@ func (n *Node) countSyncs() error {
 		return err
 	}
 	root, walDir := n.cfg.DataDir, n.cfg.WALDir
-	counted := vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
+	logFiles := filepath.Clean(cmp.Or(walDir, filepath.Join(root, "wal"))) + string(filepath.Separator)
+	commits := syncs.WithLabelValues(vfs.CallFile, "wal")
+	counted := vfs.NewCounted(n.cfg.FS, func(call, name string) {
+		if call == vfs.CallFile && strings.HasPrefix(name, logFiles) { // producers wait for these
+			commits.Inc()
+			return
+		}
+		syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc()
+	})
 	n.files = vfs.NewWatched(counted, datadir.IsLogFile, datadir.IsWALFile)
 	n.cfg.FS = n.files
 	watch := &fileWatch{files: counted, log: n.log}
