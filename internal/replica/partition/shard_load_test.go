@@ -93,6 +93,22 @@ func TestBacklogNeedsAFullEntryOfSeveralPartitions(t *testing.T) {
 	expect{t}.prints(false, false, true)(hasBacklog(100<<10, 100<<10), hasBacklog(8<<20), hasBacklog(1<<20, 100))
 }
 
+func TestApplyingSamplesTheBacklog(t *testing.T) {
+	e, r := expect{t}, newSmallShard(t)
+	l := &r.shard.load
+	sampled := func() (backlog, bytes bool) {
+		l.restart(time.Now())
+		l.last = time.Now().Add(-time.Millisecond)
+		r.write(1)
+		return l.window.backlog > 0, l.window.bytes > 0
+	}
+	e.prints(false, true)(sampled())
+	for range 2 {
+		r.shard.group.queue.pushLocked(new(Partition), pending{Write: Write{Batch: make([]byte, maxEntryBytes)}, done: func(AppendResult) {}})
+	}
+	e.prints(true, true)(sampled())
+}
+
 func TestSplitEndsAnOverload(t *testing.T) {
 	e, r := expect{t}, newSmallShard(t)
 	r.shard.load.overloaded.extend(time.Now())
