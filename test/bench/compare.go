@@ -14,7 +14,7 @@ import (
 )
 
 // figureOrder is in which order figures are shown.
-var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "ack_p99_ms", "commit_p99_ms", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
+var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "max_ms", "p99_ms.alone", "ack_p99_ms", "commit_p99_ms", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
 	"volume_writes", "volume_mb_s", "device_writes", "device_mb_s", "device_bytes", "compact_s", "rebuild_s", "rebuild_mib_s", "copy_s", "of_copy", "local_mib",
 	"read_mib_s", "sequential_mib_s", "parallel_mib_s", "of_sequential", "of_parallel", "write_puts_gib", "write_gets_gib", "read_gets_gib", "uploaded",
 	"copy_mib_s", "measured", "source_us", "mirrormaker_us", "target_us",

@@ -29,6 +29,7 @@ type config struct {
 	minio          string
 	storeDelay     time.Duration
 	nodeDelay      time.Duration
+	fsyncDelay     time.Duration
 	jvmWarm        time.Duration
 	compression    string
 	raftsmanFlags  []string
@@ -58,7 +59,8 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises. MirrorMaker warms up this long for each backlog")
 	f.StringVar(&cfg.minio, "minio", "", "the MinIO program, for the system "+tiered+"; test/install-minio.sh installs it and prints its path")
 	f.DurationVar(&cfg.storeDelay, "store-delay", 50*time.Millisecond, "time added to each request to MinIO")
-	f.DurationVar(&cfg.nodeDelay, "node-delay", 0, "time added in each direction between nodes, by a proxy in this process")
+	f.DurationVar(&cfg.nodeDelay, "node-delay", 0, "time added in each direction between nodes, to each packet; needs root")
+	f.DurationVar(&cfg.fsyncDelay, "fsync-delay", 0, "time added to each fsync of a raftsman node; needs strace")
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")

@@ -10,17 +10,20 @@ import (
 
 func TestDelaysDoNotAddUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sender, from := net.Pipe()
-		to, receiver := net.Pipe()
-		go copyLate(to, from, time.Millisecond)
+		kernel, device := net.Pipe()
+		defer kernel.Close()
+		go returnLate(device, time.Millisecond)
 		began := time.Now()
-		for _, piece := range []string{"a", "b", "c"} {
-			if _, err := io.WriteString(sender, piece); err != nil {
+		const header = "\x45...........fromdest"
+		for _, payload := range []string{"a", "b", "c"} {
+			if _, err := io.WriteString(kernel, header+payload); err != nil {
 				t.Fatal(err)
 			}
 		}
-		sender.Close()
-		if got, err := io.ReadAll(receiver); string(got) != "abc" || err != nil || time.Since(began) != time.Millisecond {
+		got := make([]byte, 3*(len(header)+1))
+		_, err := io.ReadFull(kernel, got)
+		const swapped = "\x45...........destfrom"
+		if string(got) != swapped+"a"+swapped+"b"+swapped+"c" || err != nil || time.Since(began) != time.Millisecond {
 			t.Errorf("got %q, %v after %v", got, err, time.Since(began))
 		}
 	})

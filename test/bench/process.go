@@ -42,7 +42,8 @@ type processes struct {
 	env   []string    // added to the environment of new processes
 	store *storeProxy // nil without tiered storage
 
-	closers []func() // run after the processes have stopped
+	link    *longLink // nil without -node-delay
+	closers []func()  // run after the processes have stopped
 
 	// These are for raftsman.
 	moreNodes int    // than three

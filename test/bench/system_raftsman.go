@@ -60,7 +60,7 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 			"--data-dir", filepath.Join(ps.dir, name), "--etcd-endpoints", etcd, "--kafka-addr", kafka[i],
 			"--http-addr", web[i], "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
 			flags...)
-		if cfg.nodeDelay == 0 { // or the proxies' writes would count too
+		if cfg.nodeDelay == 0 { // or the link's writes would count too
 			ps.peerPorts = append(ps.peerPorts, p[2])
 		} else if far, err := ps.behindDelay(p[2], cfg.nodeDelay); err != nil {
 			return err
@@ -69,6 +69,9 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 		}
 		if certs != nil {
 			args = append(args, "--tls-cert", certs.nodeFiles[i], "--tls-key", certs.nodeFiles[i], "--tls-ca", certs.caFile, "--super-users", adminPrincipal)
+		}
+		if cfg.fsyncDelay > 0 {
+			args = withSlowFsync(args, cfg.fsyncDelay)
 		}
 		if err := ps.spawn("node", name, args...); err != nil {
 			return err

@@ -131,6 +131,14 @@ func TestNodeDelay(t *testing.T) {
 	}
 }
 
+func TestFsyncDelay(t *testing.T) {
+	cfg := short(t, "raftsman", "single")
+	cfg.fsyncDelay = 20 * time.Millisecond
+	if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Figures["p50_ms"] < 20 {
+		t.Errorf("a commit needs an fsync: %+v", r)
+	}
+}
+
 func TestTieredWorkloads(t *testing.T) {
 	for workload, figure := range map[string]string{"read-remote": "read_gets_gib", "replace": "rebuild_s"} {
 		t.Run(workload, func(t *testing.T) {

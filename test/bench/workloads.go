@@ -31,6 +31,7 @@ type workload struct {
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
+	{name: "saturated", partitions: 16, run: saturated, help: "eight producers with 5 ms of linger and -window messages outstanding; for -fsync-delay and -node-delay"},
 	{name: "ordinary-1k", partitions: 16, run: ordinary(1000), help: "one producer of 1,000 messages a second with 5 ms of linger, and one consumer"},
 	{name: "ordinary-10k", partitions: 16, run: ordinary(10_000), help: "the same with 10,000"},
 	{name: "applications", partitions: 500, run: applications, help: "for each partition, a producer of 4 messages a second and a member of one group that commits every second"},
@@ -190,6 +191,7 @@ func (e *env) count(ctx context.Context, l *load, span func() error) (figures, e
 	}
 	f := e.perMessage(n)
 	f["p50_ms"], f["p99_ms"] = millis(h.quantile(0.5)), millis(h.quantile(0.99))
+	f["max_ms"] = millis(h.quantile(1))
 	if failed := l.failed.Load(); failed > 0 {
 		f["failed"] = float64(failed)
 	}
@@ -232,6 +234,11 @@ func (e *env) finished(ctx context.Context, l *load) (figures, error) {
 
 func pipelined(ctx context.Context, e *env) (figures, error) {
 	return e.loaded(ctx, loading{window: e.cfg.window, clients: e.cfg.clients})
+}
+
+func saturated(ctx context.Context, e *env) (figures, error) {
+	const producers = 8
+	return e.loaded(ctx, loading{lanes: max(producers, e.partitions), window: e.cfg.window, clients: producers, linger: linger})
 }
 
 // linger is the default of Kafka's producer.
