@@ -54,11 +54,20 @@ func (n *Net) serve(nc net.Conn, shaken func()) {
 		nc.Close()
 		return
 	}
-	c, err := n.welcome(nc)
+	h, err := n.welcome(nc)
+	var c *conn
+	if err == nil && h.class != Lane {
+		c = newConn(nc, h.class, h.slot, h.from.NodeID, h.from.Incarnation, n.metrics, n.opts.Witness)
+		err = n.admit(c, h.from)
+	}
 	shaken()
 	if err != nil {
 		n.turnedDown(nc, err) // first, so that a client's next connection cannot take this one's log line
 		nc.Close()
+		return
+	}
+	if h.class == Lane {
+		n.acceptLane(nc, h)
 		return
 	}
 	if c.class == Control {
@@ -68,7 +77,7 @@ func (n *Net) serve(nc net.Conn, shaken func()) {
 	}
 	s := &server{n: n, c: c, bulk: make(map[byte]*pool)}
 	if c.class == Data {
-		c.in = &dataReader{s: s, told: time.Now()}
+		c.in = newDataReader(s, nc)
 	}
 	err = c.run(s.keep, s.handle)
 	n.forgetAccepted(c)
@@ -76,13 +85,13 @@ func (n *Net) serve(nc net.Conn, shaken func()) {
 }
 
 // welcome is the acceptor's side of the handshake.
-func (n *Net) welcome(nc net.Conn) (*conn, error) {
+func (n *Net) welcome(nc net.Conn) (hello, error) {
 	nc.SetDeadline(time.Now().Add(handshakeTimeout))
 	stop := context.AfterFunc(n.ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	h, err := readHello(nc)
 	if err != nil {
-		return nil, err
+		return h, err
 	}
 	version, reason := judge(h, n.opts.Identity, n.opts.CheckPeer)
 	if err := checkCertificate(nc, h.from.NodeID); err != nil {
@@ -97,17 +106,16 @@ func (n *Net) welcome(nc net.Conn) (*conn, error) {
 		a.greeting = n.opts.Witness.Greet(h.from.NodeID)
 	}
 	if _, err := nc.Write(a.encode()); err != nil {
-		return nil, err
+		return h, err
 	}
 	if reason != "" {
-		return nil, &refusedError{reason}
+		return h, &refusedError{reason}
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {
-		return nil, err
+		return h, err
 	}
 	n.heard(h)
-	c := newConn(nc, h.class, h.slot, h.from.NodeID, h.from.Incarnation, n.metrics, n.opts.Witness)
-	return c, n.admit(c, h.from)
+	return h, nil
 }
 
 // admit notes an accepted connection and breaks those that it replaces.

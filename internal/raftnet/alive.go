@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"io"
 	"slices"
 	"time"
 )
@@ -110,11 +111,16 @@ func (p *peer) carries() bool {
 // connection for silent.
 type dataReader struct {
 	s    *server
+	from io.Reader // the connection, or one of its lanes
 	told time.Time
 }
 
+func newDataReader(s *server, from io.Reader) *dataReader {
+	return &dataReader{s: s, from: from, told: time.Now()}
+}
+
 func (r *dataReader) Read(p []byte) (int, error) {
-	n, err := r.s.c.nc.Read(p)
+	n, err := r.from.Read(p)
 	if now := time.Now(); n > 0 && now.Sub(r.told) > tellEvery*r.s.n.opts.PingTimeout {
 		r.told = now
 		r.s.pong(header{}, nil) // no request has the id 0

@@ -32,6 +32,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 		return err
 	}
 	t.rests.noteSent(args)
+	t.progress.noteSent(dst, args)
 	var unknown unknownPauses
 	for {
 		err := t.appendOnce(ctx, dst, patient, args, resp)
@@ -98,6 +99,40 @@ func (u *unknownPauses) pause() time.Duration {
 	now := max(u.next, minUnknownPause)
 	u.next = min(2*now, maxUnknownPause)
 	return now
+}
+
+// noteSent records an append that raft has handed over.
+func (p *progress) noteSent(peer uint64, args *raft.AppendEntriesRequest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.enterLocked(args.Term) {
+		return
+	}
+	if p.sent == nil {
+		p.sent = make(map[uint64]uint64)
+	}
+	p.sent[peer] = args.PrevLogEntry + uint64(len(args.Entries))
+	if p.sending != nil {
+		close(p.sending)
+		p.sending = nil
+	}
+}
+
+// Sent returns the last entry of the latest append that raft has handed over for a follower.
+func (t *Transport) Sent(peer uint64) uint64 {
+	t.progress.mu.Lock()
+	defer t.progress.mu.Unlock()
+	return t.progress.sent[peer]
+}
+
+// NextSend returns a channel that is closed when raft next hands over an append.
+func (t *Transport) NextSend() <-chan struct{} {
+	t.progress.mu.Lock()
+	defer t.progress.mu.Unlock()
+	if t.progress.sending == nil {
+		t.progress.sending = make(chan struct{})
+	}
+	return t.progress.sending
 }
 
 // noteAppend records the response to an append.

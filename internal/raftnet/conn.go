@@ -42,7 +42,8 @@ type call struct {
 // conn is one connection, dialled or accepted, after the handshake.
 type conn struct {
 	nc          net.Conn
-	in          io.Reader // where readLoop reads nc
+	in          io.Reader    // where readLoop reads nc
+	write       func() error // runs writeLoop
 	class       Class
 	slot        byte
 	node        int32 // the other side
@@ -61,6 +62,7 @@ type conn struct {
 	mu    sync.Mutex
 	calls map[uint64]call // requests without a reply yet; nil once broken
 	err   error           // why it broke
+	lanes map[uint64]lane // by id
 }
 
 func newConn(nc net.Conn, class Class, slot byte, node int32, incarnation string, m *metrics, w Witness) *conn {
@@ -75,6 +77,7 @@ func newConn(nc net.Conn, class Class, slot byte, node int32, incarnation string
 		nc: nc, in: nc, class: class, slot: slot, node: node, incarnation: incarnation, m: m.class(class), witness: w,
 		out: newQueue(limit), broken: make(chan struct{}), calls: make(map[uint64]call),
 	}
+	c.write = func() error { return c.writeLoop(newWriter(nc).write) }
 	c.touch()
 	c.heard.Store(int64(time.Since(epoch)))
 	return c
@@ -87,14 +90,13 @@ func (c *conn) run(keep func(header) bool, handle func(header, []byte) error) er
 	c.m.connections.Inc()
 	defer c.m.connections.Dec()
 	var wg sync.WaitGroup
-	wg.Go(func() { c.fail(c.writeLoop()) })
+	wg.Go(func() { c.fail(c.write()) })
 	c.fail(c.readLoop(keep, handle))
 	wg.Wait()
 	return c.cause()
 }
 
-func (c *conn) writeLoop() error {
-	w := newWriter(c.nc)
+func (c *conn) writeLoop(write func([]*frame) error) error {
 	var batch []*frame
 	for {
 		var ok bool
@@ -108,7 +110,7 @@ func (c *conn) writeLoop() error {
 		if mark := c.markFrame(); mark != nil {
 			batch = slices.Insert(batch, 0, mark)
 		}
-		err := w.write(batch)
+		err := write(batch)
 		for i, f := range batch {
 			if err == nil {
 				f.release()
@@ -125,11 +127,11 @@ func (c *conn) writeLoop() error {
 }
 
 func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) error) error {
-	br := bufio.NewReaderSize(c.in, readBuffer)
+	in := &stream{c: c, main: bufio.NewReaderSize(c.in, readBuffer)}
 	small := make([]byte, smallPayload)
 	var head [headerLen]byte
 	for {
-		if _, err := io.ReadFull(br, head[:]); err != nil {
+		if _, err := io.ReadFull(in, head[:]); err != nil {
 			return err
 		}
 		h, err := parseHeader(head[:])
@@ -142,7 +144,7 @@ func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) erro
 		} else {
 			p = p[:h.length]
 		}
-		if _, err := io.ReadFull(br, p); err != nil {
+		if _, err := io.ReadFull(in, p); err != nil {
 			return err
 		}
 		if crc32.Checksum(p, castagnoli) != h.crc {
@@ -150,6 +152,12 @@ func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) erro
 		}
 		if h.kind == kindMark {
 			if err := c.hearMark(p); err != nil {
+				return err
+			}
+			continue
+		}
+		if h.kind == kindSection {
+			if err := in.begin(p); err != nil {
 				return err
 			}
 			continue
@@ -178,6 +186,7 @@ func (c *conn) fail(err error) {
 	c.mu.Unlock()
 	c.out.close()
 	c.nc.Close()
+	c.closeLanes()
 	told := fmt.Errorf("%w: node %d: %v", ErrBroken, c.node, err)
 	for _, call := range calls {
 		call.p.resolve(nil, told)

@@ -90,16 +90,11 @@ func (p *peer) dial(class Class, slot byte) (*conn, error) {
 	if p.portClosed.Load() && !p.unclosed.Load() {
 		p.stopped.Store(true)
 	}
-	var refused *refusedError
-	switch {
-	case err == nil:
-		p.n.metrics.dials.WithLabelValues("ok").Inc()
-		p.noteRefusal("")
-	case errors.As(err, &refused):
-		p.n.metrics.dials.WithLabelValues("refused").Inc()
+	p.n.metrics.countDial(err)
+	if refused, ok := errors.AsType[*refusedError](err); ok {
 		p.noteRefusal(refused.reason)
-	default:
-		p.n.metrics.dials.WithLabelValues("failed").Inc()
+	} else if err == nil {
+		p.noteRefusal("")
 	}
 	return c, err
 }
@@ -117,9 +112,27 @@ func (p *peer) noteRefusal(reason string) {
 
 func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 	o := &p.n.opts
+	nc, a, err := p.connect(p.ctx, class, slot)
+	if err != nil {
+		return nil, err
+	}
+	if class == Control {
+		p.meet(a.life)
+	}
+	c := newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness)
+	if class == Data { // more connections queue no more for a peer than two do
+		c.out.limit = 2 * dataQueueBytes / max(o.DataConns, 2)
+		c.write = func() error { return newLaneWriter(p, c).run(p.ctx) }
+	}
+	return c, nil
+}
+
+// connect opens a TCP connection and shakes hands.
+func (p *peer) connect(ctx context.Context, class Class, slot byte) (net.Conn, answer, error) {
+	o := &p.n.opts
 	addr, ok := o.Resolver.PeerAddr(p.node)
 	if !ok {
-		return nil, fmt.Errorf("%w: no address of node %d is known", ErrUnknownNode, p.node)
+		return nil, answer{}, fmt.Errorf("%w: no address of node %d is known", ErrUnknownNode, p.node)
 	}
 	// After two timeouts an attempt allows for a round trip that is longer than PingTimeout.
 	limit := o.PingTimeout
@@ -134,30 +147,23 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 		}
 	default:
 	}
-	dialling, stop := withTimeout(p.ctx, limit)
+	dialling, stop := withTimeout(ctx, limit)
 	defer stop()
 	nc, err := o.Dial(dialling, addr)
 	if err != nil {
 		if dialling.Err() != nil && class == Control {
 			p.timeouts.Add(1)
 		}
-		return nil, err
+		return nil, answer{}, err
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	a, err := p.shakeHands(ctx, nc, class, slot)
 	if err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("handshake with %s: %w", addr, err)
+		return nil, answer{}, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
-	if class == Control {
-		p.meet(a.life)
-	}
-	c := newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness)
-	if class == Data { // more connections queue no more for a peer than two do
-		c.out.limit = 2 * dataQueueBytes / max(o.DataConns, 2)
-	}
-	return c, nil
+	return nc, a, nil
 }
 
 func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot byte) (answer, error) {

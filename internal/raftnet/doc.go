@@ -16,6 +16,7 @@
 //	Control  1                   votes, pre-votes, TimeoutNow, heartbeats, pings, small messages
 //	Data     Options.DataConns   AppendEntries; a replica's are always on the same one
 //	Bulk     on demand           InstallSnapshot, Call(Bulk); closed when idle
+//	Lane     on demand           parts of one Data connection's requests; see Lanes
 //
 // Control and Data are kept dialled to every node of Resolver.Peers. Each
 // connection has a reader and a writer; the writer gathers all that is queued
@@ -61,7 +62,8 @@
 //
 //	1 AppendEntries    4 TimeoutNow         7 beats: AppendEntries without entries, of many groups
 //	2 RequestVote      5 InstallSnapshot    8 mark: era u64, run u64, position u64; in both directions
-//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)    64..255 see Net.Handle and package peercall
+//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)    9 section: see Lanes
+//	64..255 see Net.Handle and package peercall
 //
 // An error reply holds a code u8 and a text (the rest). Payloads of requests
 // begin with raft's protocol version u8; "rest" runs to the frame's end:
@@ -85,6 +87,19 @@
 // Raft's RPCHeader.ID, RPCHeader.Addr and Leader do not travel: server id and
 // address are the decimal source replica id, and the receiver fills them in.
 //
+// # Lanes
+//
+// From feature level 9 on, the dialler of a Data connection adds lanes to it while the rate
+// times the round trip exceeds 1 MiB. A lane's hello has the slot of its connection.
+// The dialler then sends an id u64 that is not 0, and 128 KiB that the acceptor discards. The
+// acceptor answers with one byte, and sends nothing more.
+//
+//	section:  bytes u32, a lane id u64 for each chunk
+//
+// After this frame, so many bytes of whole frames come in chunks of 64 KiB, each over its lane.
+// The id 0 is the Data connection itself. A section without bytes and lanes says that the dialler
+// has closed all lanes. A lane that fails breaks its connection, which closes the others.
+//
 // # Memory
 //
 // Entries above copyLimit are written from raft's own slices; they are never
@@ -94,7 +109,7 @@
 //
 // A group's requests wait in its consumer channel (inboxDepth of them, and
 // Options.InboxBytes for the group); beyond that they are answered with "busy".
-// The sender's pipelines keep at most pipelineDepth requests and pipelineBytes
+// The sender's pipelines keep at most pipelineDepth requests and Options.pipelineLimit
 // in flight, so that one leader alone never meets that bound.
 //
 // # Ordering
@@ -160,7 +175,7 @@
 //   - In its pipeline raft sends at most MaxAppendEntries entries per trigger, and
 //     triggers are merged. A follower that fell behind a burst gets the rest at
 //     the pace of CommitTimeout once no new entries come. The transport can't
-//     help that: keep MaxAppendEntries above what is proposed at once.
+//     help that: keep MaxAppendEntries above what is proposed and not sent (Transport.Sent).
 //   - A pipeline's AppendEntries may return up to 50 ms after it has sent, so that raft's
 //     next request has more entries (rest.go).
 //   - Entries of more than 16 MiB together go in several AppendEntries (fitting): a

@@ -16,9 +16,10 @@ const (
 	Control Class = iota
 	Data
 	Bulk
+	Lane
 )
 
-var classNames = [...]string{"control", "data", "bulk"}
+var classNames = [...]string{"control", "data", "bulk", "lane"}
 
 func (c Class) String() string {
 	if int(c) < len(classNames) {
@@ -37,6 +38,7 @@ const (
 	kindPing
 	kindBeats
 	kindMark
+	kindSection
 
 	// FirstUserKind is the lowest kind for Handle, Call and Send.
 	FirstUserKind byte = 64

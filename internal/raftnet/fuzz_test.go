@@ -26,6 +26,9 @@ func sealFrames(b []byte) (ends []int) {
 			n = min(n%(1+len(h)-headerLen), len(h)-headerLen)
 			binary.BigEndian.PutUint32(h, uint32(n))
 		}
+		if h[4] == kindMark || h[4] == kindSection { // readLoop does not pass them on
+			h[4] = kindPing
+		}
 		binary.BigEndian.PutUint32(h[32:], crc32.Checksum(h[headerLen:headerLen+n], castagnoli))
 		binary.BigEndian.PutUint32(h[36:], crc32.Checksum(h[:36], castagnoli))
 		at += headerLen + n
@@ -252,10 +255,10 @@ func FuzzConnection(f *testing.F) {
 		if err != nil {
 			t.Fatalf("a good hello got no answer: %v", err)
 		}
-		if (a.status == statusWelcome) != (target == 2 && class <= byte(Bulk)) {
+		if (a.status == statusWelcome) != (target == 2 && class <= byte(Lane)) {
 			t.Fatalf("hello to node %d, class %d: status %d, %q", target, class, a.status, a.reason)
 		}
-		if a.status != statusWelcome {
+		if a.status != statusWelcome || Class(class) == Lane { // a lane has no frames of its own
 			client.Close()
 			<-served
 			return

@@ -168,7 +168,7 @@ func judge(h hello, self identity.Identity, check func(node int32, incarnation s
 		return 0, fmt.Sprintf("this is node %d itself: two nodes have the same id", self.NodeID)
 	case h.from.NodeID <= 0:
 		return 0, fmt.Sprintf("%d is no node id", h.from.NodeID)
-	case h.class > Bulk:
+	case h.class > Lane:
 		return 0, fmt.Sprintf("unknown %s of connections", h.class)
 	}
 	if check != nil {

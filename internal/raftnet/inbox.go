@@ -102,7 +102,7 @@ func (t *Transport) handIn(what request, rpc raft.RPC, screened bool) byte {
 	if answer != nil {
 		b.release() // merged requests are next to each other
 		r.resp <- raft.RPCResponse{Response: answer}
-	} else if !b.forward(r, rpc) {
+	} else if !b.forward(r, rpc, t.n.opts.WriteBytes()) {
 		requests.Put(r)
 		return codeBusy
 	}

@@ -42,6 +42,15 @@ func (n *Net) Slack() time.Duration {
 	return slackSteps * time.Duration(n.delays.rtt.Load()+n.delays.disk.Load())
 }
 
+// RoundTrip returns the time of a ping to a peer that did not queue, and whether the peer is up.
+func (n *Net) RoundTrip(node int32) (roundTrip time.Duration, up bool) {
+	p, ok := n.knownPeer(node)
+	if !ok {
+		return 0, false
+	}
+	return p.roundTrip.Load(), p.alive()
+}
+
 // Lateness is how long this process has lately waited for a processor when a timer fired.
 func (n *Net) Lateness() time.Duration { return time.Duration(n.delays.late.Load()) }
 

@@ -10,8 +10,8 @@ import (
 // would cost n fsyncs in a row. Appends that arrive during a write are therefore merged into
 // one, as if the leader had sent them together, and all get its answer.
 
-// maxMerged bounds the bytes of merged appends, unless the first is larger.
-const maxMerged = 2 << 20
+// minMerged is how many bytes of appends are merged even if Options.WriteBytes is less.
+const minMerged = 2 << 20
 
 // merging is guarded by inbox.mu.
 type merging struct {
@@ -22,10 +22,11 @@ type merging struct {
 }
 
 // forward gives raft a request, now or after its present write. It is false if there is no room.
-func (b *inbox) forward(r *request, rpc raft.RPC) bool {
+// Merged appends have at most writeBytes, unless the first is larger.
+func (b *inbox) forward(r *request, rpc raft.RPC, writeBytes int64) bool {
 	m, size := &b.merging, int64(r.head.length)
 	a, _ := rpc.Command.(*raft.AppendEntriesRequest)
-	if a != nil && m.held != nil && continues(m.held, a) && m.bytes+size <= maxMerged {
+	if a != nil && m.held != nil && continues(m.held, a) && m.bytes+size <= max(writeBytes, minMerged) {
 		m.held.Entries = append(slices.Clip(m.held.Entries), a.Entries...)
 		m.held.LeaderCommitIndex = max(m.held.LeaderCommitIndex, a.LeaderCommitIndex)
 		m.bytes, r.merged = m.bytes+size, true

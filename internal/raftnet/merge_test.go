@@ -16,7 +16,7 @@ func TestMergesWhatArrivesDuringAWrite(t *testing.T) {
 			a.Entries = append(a.Entries, &raft.Log{Index: prev + 1 + i, Term: 1})
 		}
 		r := &request{resp: make(chan raft.RPCResponse, 1)}
-		if !b.forward(r, raft.RPC{Command: a, RespChan: r.resp}) {
+		if !b.forward(r, raft.RPC{Command: a, RespChan: r.resp}, 0) {
 			t.Fatal("no room")
 		}
 		return r.merged
@@ -51,4 +51,19 @@ func TestMergesWhatArrivesDuringAWrite(t *testing.T) {
 	want("while one is still written")
 	b.wrote()
 	want("in the end", [3]uint64{8, 1, 8})
+}
+
+func TestMergesFollowTheDisk(t *testing.T) {
+	for writeBytes, want := range map[int64]int{0: 2, 1 << 20: 2, 16 << 20: 16} {
+		var b inbox
+		b.init()
+		for prev := range uint64(20) {
+			r := &request{head: header{length: 1 << 20}, resp: make(chan raft.RPCResponse, 1)}
+			b.forward(r, raft.RPC{Command: entries(prev, 1, 0), RespChan: r.resp}, writeBytes)
+		}
+		<-b.consume // the write during which the others arrive
+		if got := len((<-b.consume).Command.(*raft.AppendEntriesRequest).Entries); got != want {
+			t.Errorf("a disk that takes %d bytes at once got %d MiB, want %d", writeBytes, got, want)
+		}
+	}
 }

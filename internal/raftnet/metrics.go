@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -26,7 +27,7 @@ type metrics struct {
 type classMetrics struct {
 	sentBytes, receivedBytes   prometheus.Counter
 	sentFrames, receivedFrames prometheus.Counter
-	connections                prometheus.Gauge
+	connections, lanes         prometheus.Gauge
 }
 
 // newMetrics makes the metrics and registers them if r is not nil.
@@ -61,7 +62,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		m.classes[c] = classMetrics{
 			sentBytes: m.bytes.WithLabelValues(class, "sent"), receivedBytes: m.bytes.WithLabelValues(class, "received"),
 			sentFrames: m.frames.WithLabelValues(class, "sent"), receivedFrames: m.frames.WithLabelValues(class, "received"),
-			connections: m.conns.WithLabelValues(class),
+			connections: m.conns.WithLabelValues(class), lanes: m.conns.WithLabelValues(Lane.String()),
 		}
 	}
 	if err := m.registered.Register(r, m.bytes, m.frames, m.conns, m.dials, m.dropped, m.up, m.rtt); err != nil {
@@ -71,6 +72,17 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 }
 
 func (m *metrics) class(c Class) *classMetrics { return &m.classes[c] }
+
+// countDial counts an attempt to connect, by its error.
+func (m *metrics) countDial(err error) {
+	result := "ok"
+	if _, refused := errors.AsType[*refusedError](err); refused {
+		result = "refused"
+	} else if err != nil {
+		result = "failed"
+	}
+	m.dials.WithLabelValues(result).Inc()
+}
 
 func (m *metrics) drop(reason string) { m.dropped.WithLabelValues(reason).Inc() }
 

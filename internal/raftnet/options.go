@@ -60,6 +60,10 @@ type Options struct {
 	// be quick.
 	DiskDelay func() time.Duration
 
+	// WriteBytes returns how much this node's disk writes at once without holding a vote up for long. Appends
+	// are merged up to that, or up to 2 MiB if that is more. It must be quick, and may be nil.
+	WriteBytes func() int64
+
 	// VoteTimeout bounds a vote or pre-vote request to a peer that stays up (default 15 s).
 	VoteTimeout time.Duration
 	// HeartbeatTimeout bounds a heartbeat and a TimeoutNow request, with Net.Slack on top
@@ -107,6 +111,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.DiskDelay == nil {
 		o.DiskDelay = func() time.Duration { return 0 }
+	}
+	if o.WriteBytes == nil {
+		o.WriteBytes = func() int64 { return 0 }
 	}
 	if o.Healthy == nil {
 		o.Healthy = func() bool { return true }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/base/pace"
 )
 
 // peer is another node: the connections dialled to it, and whether it is up.
@@ -25,6 +27,8 @@ type peer struct {
 	portClosed atomic.Bool   // the last dial met ECONNREFUSED
 	unclosed   atomic.Bool   // the peer has closed no connection since the last successful dial
 	stopped    atomic.Bool   // see Net.Stopped
+
+	roundTrip pace.Floor // of its pongs; written under mu
 
 	// lapsed is when data was last known to get through, if the pongs have stopped since; otherwise nil.
 	lapsed atomic.Pointer[time.Time]
@@ -144,6 +148,7 @@ func (p *peer) ponged(rtt time.Duration) {
 	p.pong, p.quietFrom = now, now
 	p.slowest.note(rtt, now)
 	p.rtt = rtt
+	p.roundTrip.Note(min(rtt, slowMost))
 	rise := !p.up && !p.closed && p.slots[0].cur != nil
 	if rise {
 		p.up = true

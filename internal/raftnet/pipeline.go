@@ -10,9 +10,14 @@ import (
 )
 
 const (
-	pipelineDepth = 64
+	pipelineDepth = 128
 	pipelineBytes = 32 << 20 // in flight; one request is always let in
 )
+
+// pipelineLimit is pipelineBytes, or up to twice that on a node with much memory.
+func (o *Options) pipelineLimit() int {
+	return int(min(max(o.AllInboxBytes/16, pipelineBytes), 2*pipelineBytes))
+}
 
 // pipeline is a raft.AppendPipeline on one Data connection.
 //
@@ -152,6 +157,7 @@ func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 		return nil, err
 	}
 	f.size = fr.size
+	p.t.progress.noteSent(p.peer, args)
 	if err := p.enter(f); err != nil {
 		fr.release()
 		return nil, err
@@ -176,7 +182,7 @@ func (p *pipeline) enter(f *appendFuture) error {
 			p.mu.Unlock()
 			return raft.ErrPipelineShutdown
 		}
-		if n := len(p.flight) + len(p.late); n == 0 || n < pipelineDepth && p.bytes+f.size <= pipelineBytes {
+		if n := len(p.flight) + len(p.late); n == 0 || n < pipelineDepth && p.bytes+f.size <= p.t.n.opts.pipelineLimit() {
 			p.flight = append(p.flight, f)
 			p.bytes += f.size
 			p.mu.Unlock()

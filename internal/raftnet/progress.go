@@ -19,6 +19,9 @@ type progress struct {
 	// missing are followers whose nodes did not hold them when they were last asked.
 	missing map[uint64]bool
 	waiting chan struct{} // closed at the next acknowledgement; nil when nobody waits
+	// sent has the last entry of each follower's latest append, whether it was answered or not.
+	sent    map[uint64]uint64
+	sending chan struct{} // closed at the next append; nil when nobody waits
 }
 
 // Follower is what is known of a follower.
@@ -133,6 +136,7 @@ func (p *progress) enterLocked(term uint64) bool {
 	}
 	if term > p.term || p.peers == nil {
 		p.term, p.peers, p.missing = term, make(map[uint64]Follower), nil
+		p.sent = nil
 	}
 	return true
 }

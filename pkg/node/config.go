@@ -377,6 +377,8 @@ type Config struct {
 	// Default: time.Now.
 	Clock func() time.Time
 
+	walGrows bool // nobody has chosen WAL.SizeLimit
+
 	// What Serve passes on.
 	credentials     *enroll.Credentials
 	board           *jobs.Board
@@ -430,7 +432,7 @@ type WAL struct {
 	FileSize int64
 	// SizeLimit is how large the whole log becomes at most, in bytes, prepared
 	// and spare files too (--wal-size-limit). At least eight times FileSize.
-	// Default 1 GiB.
+	// By default it is 1 GiB, or less on a small volume, and grows with the write rate.
 	SizeLimit int64
 }
 

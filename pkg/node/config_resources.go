@@ -30,6 +30,7 @@ func (c *Config) fitDefaults() {
 	const mib, headers = 1 << 20, 16 << 10
 	largest := (int64(c.MessageMaxBytes) + headers + mib - 1) / mib * mib
 	or(&c.WAL.FileSize, max(walVolume.WALFile(), min(largest, 64*mib)))
+	c.walGrows = c.walGrows || c.WAL.SizeLimit == 0
 	or(&c.WAL.SizeLimit, max(walVolume.WALLimit(), min(8*c.WAL.FileSize, 1<<30)))
 	or(&c.MinFreeDisk, volume.MinFree())
 	or(&c.SegmentBytes, volume.Segment())

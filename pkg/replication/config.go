@@ -85,22 +85,26 @@ type Config struct {
 	// taken, so that the log can be released (default 64 MiB).
 	SnapshotBytes int64
 	// TrailingBytes of the log are kept behind a snapshot for followers that
-	// are a little behind (default 16 MiB).
+	// are a little behind, besides what followers that are up still lack (default 16 MiB).
 	TrailingBytes int64
 	// WALFileSize and WALSizeLimit are those of the write-ahead log, in bytes
 	// (default 64 MiB and 1 GiB).
 	WALFileSize  int64
 	WALSizeLimit int64
+	// WALGrows lets the log's limit rise from WALSizeLimit to sixteen times as much, while the write
+	// rate needs that and the disk has room.
+	WALGrows bool
 	// WALMaxAge is how long the data of an entry stays in any file of the write-ahead log. Groups
 	// take snapshots for that, and a follower that is down for longer needs one. See Host.WALOverdue.
 	// It has no effect with StoreBoltDB (default, or negative: no limit).
 	WALMaxAge time.Duration
 	// WALCacheBytes is the memory for recent entries of the write-ahead log (default 32 MiB).
 	WALCacheBytes int64
-	// InboxBytes bounds the entries from leaders that wait for the disk (default 1 GiB).
+	// InboxBytes bounds the entries from leaders that wait for the disk (default 1 GiB). The Windows
+	// of this node's own leaders share an eighth as much.
 	InboxBytes int64
 	// PeerConnections is how many connections carry entries to each peer (default 2, at most 16).
-	// The entries for one replica always use the same one.
+	// The entries for one replica always use the same one. A busy one opens more on a long link.
 	PeerConnections int
 
 	// CatchUpRate is how many bytes of segments this node sends in a second to
@@ -158,6 +162,9 @@ func (c *Config) setDefaults() {
 	if c.WALSizeLimit == 0 {
 		c.WALSizeLimit = 1 << 30
 	}
+	if c.InboxBytes <= 0 {
+		c.InboxBytes = 1 << 30
+	}
 	if c.CatchUpRate == 0 {
 		c.CatchUpRate = 100 << 20
 	}
@@ -177,6 +184,14 @@ func (c *Config) setDefaults() {
 	if c.OnFatal == nil {
 		c.OnFatal = func(error) {}
 	}
+}
+
+// walCeiling is the highest that the limit of the write-ahead log can become.
+func (c *Config) walCeiling() int64 {
+	if c.WALGrows {
+		return 16 * c.WALSizeLimit
+	}
+	return c.WALSizeLimit
 }
 
 // Validate says which field is wrong and what it may be.

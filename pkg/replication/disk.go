@@ -63,6 +63,30 @@ func (h *Host) diskDelay() time.Duration {
 	return min(delay, maxStuck)
 }
 
+// smallWriteTime is how long a durable write takes if the disk is not busy. It is not known with StoreBoltDB.
+func (h *Host) smallWriteTime() time.Duration {
+	if h.wal == nil {
+		return 0
+	}
+	return h.wal.SmallWriteTime()
+}
+
+// quickBytes is wal.Log.QuickBytes, or 0 with StoreBoltDB.
+func (h *Host) quickBytes() int64 {
+	if h.wal == nil {
+		return 0
+	}
+	return h.wal.QuickBytes()
+}
+
+// walLimit is the current size limit of the write-ahead log, or what stands for it with StoreBoltDB.
+func (h *Host) walLimit() int64 {
+	if h.wal == nil || !h.cfg.WALGrows {
+		return h.cfg.WALSizeLimit
+	}
+	return h.wal.SizeLimit()
+}
+
 // Backlog is for how long the write-ahead log has been given more than its disk takes; 0 if
 // it keeps up, and with another store.
 func (h *Host) Backlog() time.Duration {

@@ -47,6 +47,7 @@ type Host struct {
 	boltDelay atomic.Int64 // what the last write took, with StoreBoltDB
 	tight     atomic.Bool  // see SetTight
 	round     snapshotRound
+	windows   windowMemory
 
 	metrics       *metrics
 	stageMetrics  *stageMetrics
@@ -76,6 +77,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	h := &Host{cfg: cfg, groups: make(map[uint64]*Group), pressure: make(chan struct{}, 1), opened: time.Now()}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.failover, h.scheduler = newFailover(h), schedulerOf(cfg.Space)
+	h.windows.limit = cfg.InboxBytes / windowShare
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
 	h.places.max, h.throttle = cfg.CatchUps, pace.NewLimiter(cfg.CatchUpRate)
 	h.moves, h.targetReached = newMoveThrottles(cfg.MoveRate), make(chan struct{}, 1)
@@ -98,7 +100,8 @@ func Open(cfg Config) (_ *Host, err error) {
 		}
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger, Board: cfg.Board,
-			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
+			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, SizeCeiling: cfg.walCeiling(),
+			TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
 			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge, Spend: spend, Scheduler: h.scheduler,
 		})
 		if err != nil {
@@ -128,7 +131,8 @@ func Open(cfg Config) (_ *Host, err error) {
 		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger, Board: cfg.Board,
 		Registerer: cfg.Registerer, PingInterval: cfg.PingInterval, PingTimeout: cfg.PingTimeout, Healthy: h.Healthy,
 		HeartbeatHold: cfg.HeartbeatTimeout / 2, HeartbeatRepeat: cfg.HeartbeatTimeout / 5,
-		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, AllInboxBytes: cfg.InboxBytes, DataConns: cfg.PeerConnections,
+		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, WriteBytes: h.quickBytes,
+		AllInboxBytes: cfg.InboxBytes, DataConns: cfg.PeerConnections,
 	})
 	if err != nil {
 		return nil, err

@@ -261,10 +261,13 @@ func (h *Host) dueSnapshots() []*Group {
 		var bytes int64 // raft itself limits the other stores, by their number of entries
 		if s, ok := g.store.(sized); ok {
 			_, bytes = s.Size()
+			if bytes > limit {
+				bytes -= g.awaitedBytes(s) // a snapshot would keep them
+			}
 		} else if h.cfg.Space != nil {
 			bytes, limit = g.credits.written.Load()-g.snapshotAt.Load(), min(limit, 2*h.logShare())
 		}
-		inTheWay := bytes > limit || g.replica == pinning || pinning != 0 && g.outlived(h.cfg.WALSizeLimit/4) > 0
+		inTheWay := bytes > limit || g.replica == pinning || pinning != 0 && g.outlived(h.walLimit()/4) > 0
 		if inTheWay && g.snapshotFrees() || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
 		}
@@ -301,14 +304,16 @@ func (h *Host) snapshotLimit(groups, weight int) (limit int64, pinning uint64) {
 	if h.wal == nil {
 		return limit, 0
 	}
+	h.wal.Resize()
+	sizeLimit := h.walLimit()
 	if h.tight.Load() {
 		return 2 * leastSnapshot, 0 // above what a snapshot leaves
 	}
 	stats := h.wal.Stats()
-	if stats.UsedBytes < crowdedFrom(h.cfg.WALSizeLimit, weight) { // spares stay, however many snapshots there are
+	if stats.UsedBytes < crowdedFrom(sizeLimit, weight) { // spares stay, however many snapshots there are
 		return limit, 0
 	}
-	share := h.cfg.WALSizeLimit / 4 / int64(max(groups, 1)) // twice what a snapshot leaves
+	share := sizeLimit / 4 / int64(max(groups, 1)) // twice what a snapshot leaves
 	return min(limit, max(share, leastSnapshot)), stats.PinnedBy
 }
 
@@ -380,7 +385,7 @@ func (g *Group) reload(change func(*raft.ReloadableConfig)) error {
 	return g.raft.ReloadConfig(c)
 }
 
-// trailing is the number of entries whose bytes fit into TrailingBytes, or into
+// trailing is the number of entries whose bytes fit into TrailingBytes and awaitedBytes, or into
 // the group's share of the log if that is less, without those that are outlived.
 func (g *Group) trailing(s sized) uint64 {
 	if g.host.tight.Load() {
@@ -389,18 +394,41 @@ func (g *Group) trailing(s sized) uint64 {
 		}
 		return g.newestWithin(s, leastSnapshot)
 	}
-	n := g.newestWithin(s, min(g.host.cfg.TrailingBytes, g.host.logShare()))
-	if old := g.outlived(g.host.cfg.WALSizeLimit / 8); old > 0 {
+	n := g.newestWithin(s, min(g.host.cfg.TrailingBytes+g.awaitedBytes(s), g.host.logShare()))
+	if old := g.outlived(g.host.walLimit() / 8); old > 0 {
 		n = min(n, max(g.raft.LastIndex()-old, 1))
 	}
 	return n
 }
 
-// logShare is each group's part of an eighth of WALSizeLimit.
+// awaitedBytes is how much of a leader's log its followers have yet to acknowledge. With an open Window,
+// one that is a moment late lacks more than TrailingBytes, and should not need segments for that. Followers
+// that are down, refuse entries or lack more than the group's share of the log do not count.
+func (g *Group) awaitedBytes(s sized) (bytes int64) {
+	first, err := g.store.FirstIndex()
+	if err != nil || !g.ahead.leads() {
+		return 0
+	}
+	share := g.host.logShare()
+	for id := range both(g.members()) {
+		f, known := g.trans.Follower(id)
+		_, up := g.roundTripTo(id)
+		if !known || !up || f.Refuses || f.Match+1 < first {
+			continue
+		}
+		if lacks := s.BytesFrom(f.Match + 1); lacks <= share {
+			bytes = max(bytes, lacks)
+		}
+	}
+	return bytes
+}
+
+// logShare is each group's part of an eighth of the log's limit.
 func (h *Host) logShare() int64 {
+	limit := h.walLimit()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return max(h.cfg.WALSizeLimit/8/int64(max(len(h.groups), 1)), leastSnapshot)
+	return max(limit/8/int64(max(len(h.groups), 1)), leastSnapshot)
 }
 
 // boltEntries is the most that a boltdb file keeps behind a snapshot.

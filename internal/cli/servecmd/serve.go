@@ -97,7 +97,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log; the default is lower on a small volume")
 	f.StringVar(&c.WALDir, "wal-dir", "", "directory for the write-ahead log, on its own device; a start moves the log when this changes (default: in --data-dir)")
 	f.DurationVar(&n.walMaxAge, "wal-max-age", time.Hour, "how long a record, even a deleted one, stays in the write-ahead log; 0: no limit")
-	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume")
+	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume, and grows with the write rate")
 	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "free bytes on the data volume below which the node refuses records; negative: no limit; the default is lower on a small volume")
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")
 	f.StringVar(&c.TieredStorage, "tiered-storage", "", "store for topics with remote.storage.enable=true: s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or a directory that all nodes share (default: none)")

@@ -81,6 +81,8 @@ const (
 	HostLimits = 9
 	// UnderscoreMirrors has mirrored topics, and patterns of mirrors, that begin with two underscores.
 	UnderscoreMirrors = 9
+	// Lanes has further connections between nodes, which share a stream of entries on a long link.
+	Lanes = 9
 )
 
 // Node is a node as its level is judged.

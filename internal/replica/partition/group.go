@@ -129,11 +129,13 @@ func (g *group) lead(ctx context.Context, term uint64) {
 		return
 	}
 	g.machine.began()
-	flights := make(chan flight, maxInFlight-1)
+	window := g.opened().NewWindow()
+	flights := make(chan *flight, replication.MaxWindowEntries)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for f := range flights {
 			answers, linger := g.complete(f)
+			window.Leave(f.ticket, time.Since(f.began))
 			if len(answers) > 0 {
 				wg.Go(func() { g.answerLater(ctx, f.future.Index(), answers) })
 			}
@@ -148,7 +150,7 @@ func (g *group) lead(ctx context.Context, term uint64) {
 		}
 	})
 	wg.Go(func() { g.maintainer.run(ctx) })
-	g.propose(ctx, flights)
+	g.propose(ctx, window, flights)
 	close(flights)
 	wg.Wait()
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // A flight is a proposed entry whose result is pending.
@@ -13,12 +15,13 @@ type flight struct {
 	future raft.ApplyFuture
 	items  []item
 	began  time.Time
+	ticket replication.Ticket
 }
 
 // propose turns queued writes into entries until ctx ends.
-func (g *group) propose(ctx context.Context, flights chan<- flight) {
+func (g *group) propose(ctx context.Context, window *replication.Window, flights chan<- *flight) {
 	for {
-		for ctx.Err() == nil {
+		for window.Await(ctx) == nil { // writes that arrive meanwhile share the next entry
 			items := g.queue.take()
 			if len(items) == 0 {
 				break
@@ -27,11 +30,10 @@ func (g *group) propose(ctx context.Context, flights chan<- flight) {
 				g.queue.entryDone()
 				continue
 			}
-			began := time.Now()
+			f := &flight{items: items, began: time.Now()}
 			data := g.queue.gather(items)
-			f := flight{g.opened().Propose(data, g.machine.encode(items)), items, began}
-			// This blocks at maxInFlight, and writes that arrive meanwhile share the next entry.
-			// It always ends, because raft resolves every future.
+			f.ticket = window.Enter(len(data))
+			f.future = g.opened().Propose(data, g.machine.encode(items))
 			flights <- f
 			if wait := g.opened().Pace(len(data)); wait > 0 {
 				select {
@@ -79,7 +81,7 @@ func (g *group) prepare(items []item) []item {
 
 // complete waits for an entry and responds to its writes. It returns the responses that must wait for
 // more replicas, and the result of Queue.linger.
-func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
+func (g *group) complete(f *flight) (later []heldAnswer, linger time.Duration) {
 	if err := f.future.Error(); err != nil {
 		for _, it := range f.items {
 			refuse(it.batches, proposeError(err))

@@ -12,7 +12,6 @@ const (
 	// maxEntryBytes bounds an entry of several batches, so that it fits the smallest
 	// write-ahead log file, of 1 MiB, with its headers.
 	maxEntryBytes = 1<<20 - 16<<10
-	maxInFlight   = 4 // entries that are proposed and not yet applied
 	// With fewInFlight entries in flight, new writes wait until one commits or they reach
 	// worthBytes. Otherwise each small batch would cost every replica an entry.
 	fewInFlight = 2

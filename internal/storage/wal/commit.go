@@ -282,6 +282,7 @@ func (c *committer) write(base int64) (end int64, err error) {
 	ended := time.Now()
 	l.opts.Scheduler.Waited(began)
 	l.commits.note(ended, ended.Sub(began))
+	l.speed.note(at-base, ended.Sub(began))
 	c.limit.wrote(at-base, len(c.batch), ended.Sub(began))
 	l.metrics.fsyncSeconds.Observe(ended.Sub(started).Seconds())
 	l.metrics.fsyncs.Inc()
@@ -444,6 +445,7 @@ func (c *committer) advance(r *request) error {
 		f.salt = born.salt
 	}
 	c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
+	began := time.Now()
 	_, err := f.file.WriteAt(encodeLink(f.life, c.durable), linkOffset)
 	if err == nil {
 		err = f.file.Sync()
@@ -451,6 +453,8 @@ func (c *committer) advance(r *request) error {
 	if err != nil {
 		return l.fail("begin the next file", err)
 	}
+	l.speed.note(pageSize, time.Since(began)) // under heavy load, this is the only small write
+	l.Resize()
 	l.mu.Lock()
 	f.begun = true
 	l.prepare.Signal()

@@ -26,6 +26,7 @@ type Log struct {
 	groups map[uint64]*Group
 	tail   tail
 	age    aging
+	sizing sizing
 
 	queue  []*request
 	lazies int  // of the queue
@@ -63,6 +64,7 @@ type Log struct {
 	toldCached sync.Once // that files go through the page cache (enospc.go)
 
 	commits commits // has a lock of its own, beneath mu
+	speed   speed
 
 	syncing  bool // the committer is at work on the disk
 	opened   time.Time
@@ -93,6 +95,7 @@ func Open(opts Options) (*Log, error) {
 	if err := l.metrics.register(opts.Registerer); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
+	l.beginSizing()
 	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2, limit: batchLimit{bytes: firstBatch}}
 	l.setPosition(c.file.seq, c.file.end)
 	l.patient = true

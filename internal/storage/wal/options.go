@@ -36,6 +36,9 @@ type Options struct {
 	// wait for up to maxSlowDown each. Live entries beyond half of it are the
 	// owners' to release, by snapshots (OnPressure). Default 1 GiB.
 	SizeLimit int64
+	// SizeCeiling, if it is above SizeLimit, lets the limit rise up to it while the write rate needs
+	// that, by at most an eighth of the disk's free space. See Log.Resize.
+	SizeCeiling int64
 	// TailBytes is the memory for recent entries of all groups together, which
 	// followers that keep up are sent from. It is the garbage collector's, so that
 	// the heap grows by twice as much. Default 32 MiB; negative: none. Up to

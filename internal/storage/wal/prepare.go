@@ -68,7 +68,7 @@ func (l *Log) nextJob() func() error {
 			l.releasing = f
 			return func() error { return l.release(f) }
 		}
-		if n := len(l.spares); l.tight && n > 0 && l.next != nil {
+		if n := len(l.spares); l.surplusLocked() {
 			s := l.spares[n-1]
 			l.spares = l.spares[:n-1]
 			return func() error { return l.discard(s) }
@@ -111,7 +111,7 @@ func (l *Log) release(f *logFile) error {
 		return err
 	}
 	l.mu.Lock()
-	keep := f.size == l.opts.FileSize && len(l.spares) < maxSpares && l.sizeLocked() <= l.opts.SizeLimit-l.opts.FileSize
+	keep := f.size == l.opts.FileSize && len(l.spares) < l.mostSparesLocked() && l.sizeLocked() <= l.opts.SizeLimit-l.opts.FileSize
 	keep = keep || f.size == l.opts.FileSize && len(l.spares) == 0 && l.next == nil
 	l.releasing = nil
 	if keep {
