@@ -3,6 +3,7 @@ module github.com/raftsman/raftsman/test/bench
 go 1.27.0
 
 require (
+	connectrpc.com/connect v1.21.1
 	github.com/confluentinc/confluent-kafka-go/v2 v2.16.1
 	github.com/minio/minio-go/v7 v7.4.1
 	github.com/raftsman/raftsman v0.0.0
@@ -12,6 +13,7 @@ require (
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	golang.org/x/sync v0.25.0
 	golang.org/x/sys v0.51.0
+	google.golang.org/protobuf v1.36.12
 )
 
 require (

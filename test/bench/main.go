@@ -12,10 +12,11 @@ import (
 
 const usageText = `usage: bench COMMAND [FLAGS]
 
-  run       measure workloads of raftsman and others, in turn; bench run -help has the flags
-  compare   print medians, ratios and limits: bench compare RESULTS...
-  chart     print the rates beside Kafka's as SVG: bench chart RESULTS...
-  hops      Go benchmarks of this commit and another one: bench hops -help`
+  run         measure workloads of raftsman and others, in turn; bench run -help has the flags
+  compare     print medians, ratios and limits: bench compare RESULTS...
+  chart       print the rates beside Kafka's as SVG: bench chart RESULTS...
+  hops        Go benchmarks of this commit and another one: bench hops -help
+  interfaces  each feature through each interface, against kcat: bench interfaces -help`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -40,6 +41,8 @@ func command(ctx context.Context, args []string) error {
 		return chart(args[1:])
 	case "hops":
 		return hops(ctx, args[1:])
+	case "interfaces":
+		return interfaces(ctx, args[1:])
 	case kfakeCommand:
 		if len(args) != 2 {
 			return fmt.Errorf("%s: want a port", kfakeCommand)
