@@ -340,6 +340,10 @@ build-bench: build build-etcd ## build bin/bench
 bench-peers: build-bench ## raftsman beside a Kafka server in memory, for hours; ARGS='-round 10s', as bench run -help
 	bin/bench run $(ARGS)
 
+.PHONY: bench-interfaces
+bench-interfaces: build-bench ## each feature through each interface, against kcat; ARGS='-base PROGRAM', as bench interfaces -help
+	bin/bench interfaces $(ARGS)
+
 .PHONY: test-bench
 test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; of Kafka with KAFKA_JARS=DIR
 	./test/install-minio.sh >/dev/null

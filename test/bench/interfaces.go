@@ -125,6 +125,9 @@ func (r *interfaceRun) eachBuild(ctx context.Context, column string, into *figur
 // timeWays reports each chosen way's CPU time as a multiple of kcat's on the same cluster.
 func (r *interfaceRun) timeWays(ctx context.Context, s *site, set *dataSet) error {
 	trials := &trials{site: s, set: set, spent: make(map[*way]cpuTime)}
+	if err := trials.warmUp(ctx); err != nil {
+		return err
+	}
 	for _, w := range ways {
 		reference := w.reference()
 		if w == reference || !r.only.MatchString(w.name) {

@@ -39,8 +39,10 @@ func (r *interfaceRun) timeCommands(ctx context.Context, s *site, topics int) er
 	if err := timeCommand("apply, which creates the topics", "apply --file -"); err != nil {
 		return err
 	}
-	if err := s.commitGroups(ctx, topics); err != nil {
-		return err
+	for i := range topics {
+		if err := s.commit(ctx, fmt.Sprintf("t-%d", i), adminPartitions); err != nil {
+			return err
+		}
 	}
 	if err := s.ps.until(ctx, "a healthy cluster", 5*time.Minute, func(ctx context.Context) error {
 		return runClient(s.command(ctx, "raftsman", "cluster", "health"), nil, nil)
@@ -55,18 +57,13 @@ func (r *interfaceRun) timeCommands(ctx context.Context, s *site, topics int) er
 	return nil
 }
 
-func (s *site) commitGroups(ctx context.Context, topics int) error {
-	for i := range topics {
-		name := fmt.Sprintf("t-%d", i)
-		var offsets kadm.Offsets
-		for p := range int32(adminPartitions) {
-			offsets.AddOffset(name, p, 0, -1)
-		}
-		if err := s.ps.until(ctx, "a commit", time.Minute, func(ctx context.Context) error {
-			return s.client.adm.CommitAllOffsets(ctx, name, offsets)
-		}); err != nil {
-			return err
-		}
+// commit gives the group with a topic's name an offset in each partition.
+func (s *site) commit(ctx context.Context, topic string, partitions int32) error {
+	var offsets kadm.Offsets
+	for p := range partitions {
+		offsets.AddOffset(topic, p, 0, -1)
 	}
-	return nil
+	return s.ps.until(ctx, "a commit", time.Minute, func(ctx context.Context) error {
+		return s.client.adm.CommitAllOffsets(ctx, topic, offsets)
+	})
 }

@@ -62,6 +62,15 @@ type trial struct {
 	way *way
 }
 
+// warmUp keeps what a new cluster does only once from counting for kcat, which comes first, or for any other way.
+func (all *trials) warmUp(ctx context.Context) error {
+	write := &way{name: "the first write", prepare: kcatWrite.prepare}
+	if _, err := all.cost(ctx, &way{name: "the first read", after: write, prepare: kcatRead.prepare}); err != nil {
+		return err
+	}
+	return all.commit(ctx, write.topic(), wayPartitions) // creates the topic of offsets
+}
+
 func (all *trials) cost(ctx context.Context, w *way) (cpuTime, error) {
 	if spent, ok := all.spent[w]; ok {
 		return spent, nil
