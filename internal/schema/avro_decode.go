@@ -3,7 +3,7 @@ package schema
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"slices"
@@ -15,7 +15,7 @@ func (t *avroType) decode(data []byte) ([]byte, error) {
 	if t.isRawBytes() {
 		data = appendSized(nil, data)
 	}
-	d := avroDecoder{data: data}
+	d := avroDecoder{data: data, out: make([]byte, 0, min(64+2*len(data), maxBytes))}
 	if d.value(t, 0); len(d.data) > 0 {
 		d.fail(fmt.Errorf("%d bytes are left over, so the data was not written with this schema", len(d.data)))
 	}
@@ -78,11 +78,11 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 		d.integer(t)
 	case "float":
 		if b := d.take(4); d.err == nil {
-			d.out = appendFloat(d.out, math.Float32frombits(binary.LittleEndian.Uint32(b)))
+			d.out = appendFloat(d.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
 		}
 	case "double":
 		if b := d.take(8); d.err == nil {
-			d.out = appendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(b)))
+			d.out = appendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
 		}
 	case "string":
 		d.string()
@@ -122,16 +122,16 @@ func (d *avroDecoder) integer(t *avroType) {
 	d.out = strconv.AppendInt(d.out, n, 10)
 }
 
-func appendFloat[F float32 | float64](out []byte, f F) []byte {
-	switch text, err := json.Marshal(f); {
-	case err == nil:
-		return append(out, text...)
-	case f > 0:
+func appendFloat(out []byte, f float64, bits int) []byte {
+	switch {
+	case math.IsInf(f, 1):
 		return append(out, `"Infinity"`...)
-	case f < 0:
+	case math.IsInf(f, -1):
 		return append(out, `"-Infinity"`...)
+	case math.IsNaN(f):
+		return append(out, `"NaN"`...)
 	}
-	return append(out, `"NaN"`...)
+	return jsontext.AppendFloat(out, f, bits)
 }
 
 func (d *avroDecoder) string() {
@@ -139,7 +139,7 @@ func (d *avroDecoder) string() {
 	if !utf8.Valid(b) {
 		d.fail(errNotUTF8)
 	}
-	d.out = appendString(d.out, string(b))
+	d.out = appendString(d.out, b)
 }
 
 func (d *avroDecoder) bytes(t *avroType, size int64) {

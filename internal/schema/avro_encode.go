@@ -22,7 +22,7 @@ func (t *avroType) encode(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := avroEncoder{steps: 1<<20 + 16*len(text)}
+	e := avroEncoder{out: make([]byte, 0, len(text)), steps: 1<<20 + 16*len(text)}
 	switch err := e.value(t, value, 0); {
 	case e.limit != nil:
 		return nil, e.limit
@@ -174,10 +174,14 @@ func (e *avroEncoder) bytes(t *avroType, text string) bool {
 }
 
 func (e *avroEncoder) record(t *avroType, object map[string]any, depth int) error {
-	for _, name := range slices.Sorted(maps.Keys(object)) {
+	var unknown []string
+	for name := range object {
 		if !slices.ContainsFunc(t.fields, func(f avroField) bool { return f.name == name }) {
-			return fmt.Errorf("%s has no field %.60q", t.name, name)
+			unknown = append(unknown, name)
 		}
+	}
+	if len(unknown) > 0 {
+		return fmt.Errorf("%s has no field %.60q", t.name, slices.Min(unknown))
 	}
 	outer := e.inDefault
 	defer func() { e.inDefault = outer }()

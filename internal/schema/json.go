@@ -2,7 +2,9 @@ package schema
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
 // jsonCodec validates only when it encodes: a record that violates its schema is still readable.
@@ -65,7 +69,7 @@ func (l referenceLoader) Load(location string) (any, error) {
 
 func (jsonCodec) decode(data []byte) ([]byte, error) {
 	text, err := compact(data)
-	if err == nil && depthOf(text) > maxDepth {
+	if err == nil && len(text) > 2*maxDepth && depthOf(text) > maxDepth {
 		return nil, errTooDeep
 	}
 	return text, err
@@ -132,31 +136,85 @@ func compact(text []byte) ([]byte, error) {
 }
 
 // parseJSON keeps numbers as json.Number.
-func parseJSON(text []byte) (any, error) {
+func parseJSON(text []byte) (value any, err error) {
 	if !utf8.Valid(text) {
 		return nil, errNotUTF8
 	}
-	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
-	if errors.Is(err, io.ErrUnexpectedEOF) {
+	err = textio.ReadTokens(text, func(d *jsontext.Decoder) (err error) {
+		value, err = readAny(d)
+		return err
+	})
+	if err == nil {
+		return value, nil
+	}
+	_, said := jsonschema.UnmarshalJSON(bytes.NewReader(text)) // in the words of encoding/json
+	if errors.Is(said, io.ErrUnexpectedEOF) {
 		return nil, ErrIncomplete
 	}
-	if err != nil {
-		return nil, fmt.Errorf("it is not JSON (a string needs double quotes): %w", err)
+	return nil, fmt.Errorf("it is not JSON (a string needs double quotes): %w", cmp.Or(said, err))
+}
+
+// readAny builds the next value. The decoder bounds its depth.
+func readAny(d *jsontext.Decoder) (any, error) {
+	token, err := d.ReadToken()
+	switch token.Kind() {
+	case 't', 'f':
+		return token.Bool(), nil
+	case '"':
+		return token.String(), nil
+	case '0':
+		return json.Number(token.String()), nil
+	case '[':
+		return readList(d)
+	case '{':
+		return readObject(d)
 	}
-	return value, nil
+	return nil, err
+}
+
+func readList(d *jsontext.Decoder) ([]any, error) {
+	list := []any{}
+	for d.PeekKind() != ']' {
+		item, err := readAny(d)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, item)
+	}
+	_, err := d.ReadToken()
+	return list, err
+}
+
+func readObject(d *jsontext.Decoder) (map[string]any, error) {
+	object := make(map[string]any)
+	for {
+		token, err := d.ReadToken()
+		if err != nil || token.Kind() == '}' {
+			return object, err
+		}
+		name := token.String()
+		if object[name], err = readAny(d); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // appendString escapes only what JSON requires, so that the text can be searched.
-func appendString(out []byte, s string) []byte {
+func appendString[Text string | []byte](out []byte, s Text) []byte {
 	out = append(out, '"')
-	for _, c := range []byte(s) {
+	done := 0
+	for at := range len(s) {
+		c := s[at]
 		if c >= ' ' && c != '"' && c != '\\' {
-			out = append(out, c)
-		} else if i := strings.IndexByte("\"\\\n\r\t", c); i >= 0 {
+			continue
+		}
+		out = append(out, s[done:at]...)
+		done = at + 1
+		if i := strings.IndexByte("\"\\\n\r\t", c); i >= 0 {
 			out = append(out, '\\', `"\nrt`[i])
 		} else {
 			out = fmt.Appendf(out, `\u%04x`, c)
 		}
 	}
-	return append(out, '"')
+	return append(append(out, s[done:]...), '"')
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 )
 
 var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
@@ -30,6 +31,16 @@ func (e Encoding) decode(data []byte) (text []byte, err error) {
 		text = append(append(text, line...), '\n')
 	}
 	return text, err
+}
+
+// needsDecoding reports whether decode could refuse data, or do more to it than end its last line.
+func needsDecoding(data []byte) bool {
+	for _, special := range []string{"\x00", "\r", dosEnd, byteOrderMark} {
+		if bytes.Contains(data, []byte(special)) {
+			return true
+		}
+	}
+	return !utf8.Valid(data)
 }
 
 // Lenient is Decode for readers that skip what they do not understand, such as those of PEM.

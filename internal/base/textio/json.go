@@ -34,11 +34,10 @@ func Unmarshal(data []byte, into any) error { return unmarshal(data, into, false
 func UnmarshalStrict(data []byte, into any) error { return unmarshal(data, into, true) }
 
 func unmarshal(data []byte, into any, strict bool) error {
-	text, err := jsonEncoding(data).decode(data)
+	text, err := JSONText(data)
 	if err != nil {
 		return err
 	}
-	text = bytes.TrimRight(text, "\n")
 	err = json.Unmarshal(text, into, jsonv1.DefaultOptionsV1(), json.RejectUnknownMembers(strict))
 	if syntax, ok := errors.AsType[*jsonv1.SyntaxError](err); ok {
 		return errorAt(text, syntax.Offset, "it is not valid JSON: "+syntax.Error())
@@ -50,6 +49,15 @@ func unmarshal(data []byte, into any, strict bool) error {
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
+}
+
+// JSONText returns the text that Unmarshal parses. It is a part of data if there is nothing to convert.
+func JSONText(data []byte) (text []byte, err error) {
+	text = data
+	if needsDecoding(data) {
+		text, err = jsonEncoding(data).decode(data)
+	}
+	return bytes.TrimRight(text, "\n"), err
 }
 
 // jsonEncoding opens values that etcd holds in UTF-16 without a mark. JSON begins with an ASCII

@@ -123,7 +123,7 @@ const dosEnd = "\x1a"
 
 func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	if l.opts.Cut != nil {
-		if n := l.opts.Cut(data); n > 0 && !bytes.ContainsAny(data[:n], "\r\n") {
+		if n := l.opts.Cut(data); n > 0 && !hasLineEnd(data[:n]) {
 			l.cut = true
 			return n, data[:n], nil
 		}
@@ -136,6 +136,10 @@ func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err er
 		return 0, nil, nil
 	}
 	return len(data), data, nil
+}
+
+func hasLineEnd(text []byte) bool {
+	return bytes.IndexByte(text, '\n') >= 0 || bytes.IndexByte(text, '\r') >= 0 // ContainsAny is slower
 }
 
 // LongLineError is a line above Options.MaxLine. Nothing after it can be read.

@@ -1,6 +1,8 @@
 package textio
 
 import (
+	"bytes"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"unicode"
@@ -40,17 +42,46 @@ func escape(text, keep string) string {
 }
 
 // PrintableJSON escapes the unsafe characters that encoding/json leaves. The value stays the same.
-func PrintableJSON(text []byte) []byte {
-	var out []byte
-	done := 0
-	for i, r := range string(text) {
-		if r >= 0x7f && Unsafe(r) {
-			out = fmt.Appendf(append(out, text[done:i]...), `\u%04x`, r)
-			done = i + utf8.RuneLen(r)
+func PrintableJSON(text []byte) []byte { return EscapeJSON(bytes.Clone(text), 0, false) }
+
+// EscapeJSON is PrintableJSON for b[start:], in place. With html it also escapes <, > and &.
+func EscapeJSON(b []byte, start int, html bool) []byte {
+	at, _ := nextToEscape(b[start:], html)
+	if at < 0 {
+		return b
+	}
+	rest := bytes.Clone(b[start+at:])
+	b = b[:start+at]
+	for {
+		at, r := nextToEscape(rest, html)
+		if at < 0 {
+			return append(b, rest...)
 		}
+		b = append(append(b, rest[:at]...), `\u`...)
+		b = hex.AppendEncode(b, []byte{byte(r >> 8), byte(r)}) // no unsafe character needs a surrogate pair
+		rest = rest[at+utf8.RuneLen(r):]
 	}
-	if done == 0 {
-		return text
+}
+
+// mayNeedEscape has the first bytes of the characters that nextToEscape looks at.
+var mayNeedEscape = func() (table [256]bool) {
+	for c := range table {
+		table[c] = c >= 0x7f || c == '<' || c == '>' || c == '&'
 	}
-	return append(out, text[done:]...)
+	return table
+}()
+
+// nextToEscape returns the position -1 if there is no such character.
+func nextToEscape(text []byte, html bool) (at int, _ rune) {
+	for i := 0; i < len(text); i++ {
+		if !mayNeedEscape[text[i]] {
+			continue
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		if html && r < 0x7f || Unsafe(r) {
+			return i, r
+		}
+		i += size - 1
+	}
+	return -1, 0
 }

@@ -101,7 +101,7 @@ func templatePrinter(text string) (printer, error) {
 
 // appendHex appends bytes that no terminal minds.
 func appendHex(b []byte, r shownRecord) []byte {
-	b = fmt.Appendf(b, "%d\t%d\t", r.Partition, r.Offset)
+	b = appendPosition(b, r)
 	for i, part := range [][]byte{r.Key, r.Value} {
 		if i > 0 {
 			b = append(b, '\t')
@@ -125,10 +125,7 @@ func appendYAML(b []byte, r shownRecord) []byte {
 // appendValue appends the value's bytes as they are, and a newline.
 func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 	if offset {
-		b = strconv.AppendInt(b, int64(r.Partition), 10)
-		b = append(b, '\t')
-		b = strconv.AppendInt(b, r.Offset, 10)
-		b = append(b, '\t')
+		b = appendPosition(b, r)
 	}
 	if key {
 		b = append(b, r.Key...)
@@ -138,4 +135,10 @@ func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 	return append(b, '\n')
 }
 
-func appendJSON(b []byte, r shownRecord) []byte { return schema.NewLine(r.Record).Append(b, r.decoded) }
+// appendPosition appends the partition and the offset, each with a tab.
+func appendPosition(b []byte, r shownRecord) []byte {
+	b = append(strconv.AppendInt(b, int64(r.Partition), 10), '\t')
+	return append(strconv.AppendInt(b, r.Offset, 10), '\t')
+}
+
+func appendJSON(b []byte, r shownRecord) []byte { return schema.AppendLine(b, r.Record, r.decoded) }

@@ -139,6 +139,9 @@ func (p *produceFlags) options() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.rate == 0 {
+		opts = append(opts, kgo.ProducerLinger(busyLinger))
+	}
 	if p.partition >= 0 || p.keepPartitions {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"os"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -31,6 +29,8 @@ type input struct {
 	partitions  int32 // of the topic; 0: not known yet
 	limit       sizeLimit
 	compressor  kgo.Compressor // if set, limit applies to a record after compression
+	keepBytes   int64          // bounds checked
+	checked     *checkedLines  // nil unless the source is a file
 }
 
 // sizeLimit is the largest batch, and how to raise it.
@@ -52,6 +52,7 @@ func (p *produceFlags) input(topic string) (*input, error) {
 		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid, json: p.format == "json", warnings: &p.warnings,
 		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaxLine: MaxLine},
 		keepBlank: p.raw,
+		keepBytes: p.keepBytes(),
 	}
 	if p.compression != "none" && p.batchBytes == 0 && !p.skipInvalid {
 		in.compressor, err = kgo.DefaultCompressor(codecs[p.compression])
@@ -66,22 +67,23 @@ type inputLine struct {
 	invalid error
 }
 
-// each calls f for the lines from --from-line on, until it returns an error.
-func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) error) error {
+// each calls f for the lines from a number on, until it returns an error.
+func (in *input) each(ctx context.Context, source io.Reader, from int64, f func(inputLine) error) error {
 	next := textio.NewLines(source, in.lines).Next
 	if in.json {
 		next = newJSONSplitter(source, in.lines).Next
 	}
 	for ctx.Err() == nil {
 		line, err := next()
+		_, tooLong := errors.AsType[*textio.LongLineError](err)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case errors.As(err, new(*textio.LongLineError)):
+		case tooLong:
 			return exitcode.With(exitcode.Usage, fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
 		case err != nil:
 			return fmt.Errorf("read: %w", err)
-		case line.Number < in.fromLine:
+		case line.Number < from:
 			continue
 		}
 		if in.json && isBinaryFromKcat(line) {
@@ -126,7 +128,7 @@ func (in *input) record(line textio.Line) (*kgo.Record, error) {
 	if !in.keepBlank && len(bytes.Trim(line.Text, " \t")) == 0 {
 		return nil, nil
 	}
-	r, err := in.parse(bytes.Clone(line.Text))
+	r, err := in.parse(line.Text)
 	switch {
 	case err != nil:
 		return nil, err
@@ -161,40 +163,4 @@ func batchSize(r *kgo.Record) int {
 		size += field(len(h.Key)) + field(len(h.Value))
 	}
 	return batchHeader + field(size)
-}
-
-// maxReported invalid lines are named; the others are counted.
-const maxReported = 5
-
-// check reads a source that can be read twice, and returns its invalid lines.
-func (in *input) check(ctx context.Context, source io.Reader) error {
-	file, ok := source.(*os.File)
-	if !ok || in.skipInvalid {
-		return nil
-	}
-	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return err
-	}
-	start, err := file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	invalid := 0
-	err = in.each(ctx, io.NewSectionReader(file, start, math.MaxInt64-start), func(l inputLine) error {
-		if l.invalid != nil {
-			if invalid++; invalid <= maxReported {
-				errs = append(errs, l.invalid)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("%w; nothing was written", err)
-	}
-	if invalid > 0 {
-		return exitcode.With(exitcode.Usage, fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
-	}
-	return nil
 }

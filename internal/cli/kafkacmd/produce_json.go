@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -16,25 +18,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/base/units"
-	"github.com/raftsman/raftsman/internal/schema"
 )
-
-// typedRecord is a line of --format json: a schema.Line, or what people write in its place.
-type typedRecord struct {
-	Topic       json.RawMessage    `json:"topic"`
-	Offset      json.RawMessage    `json:"offset"`
-	Partition   json.RawMessage    `json:"partition"`
-	Timestamp   json.RawMessage    `json:"timestamp"`
-	Key         json.RawMessage    `json:"key"`
-	KeyBase64   json.RawMessage    `json:"key_base64"`
-	KeySchema   *schema.LineSchema `json:"key_schema"`
-	KeyError    string             `json:"key_error"`
-	Value       json.RawMessage    `json:"value"`
-	ValueBase64 json.RawMessage    `json:"value_base64"`
-	ValueSchema *schema.LineSchema `json:"value_schema"`
-	ValueError  string             `json:"value_error"`
-	Headers     json.RawMessage    `json:"headers"`
-}
 
 type typedHeader struct {
 	Key         string          `json:"key"`
@@ -94,36 +78,33 @@ func fieldBytes(name string, raw, encoded json.RawMessage) ([]byte, error) {
 	return plain, nil
 }
 
-// plainBytes returns a string's content, and the JSON text of anything else.
+// plainBytes returns a copy of a string's content, and of the JSON text of anything else.
 func plainBytes(name string, raw json.RawMessage) ([]byte, error) {
 	switch {
 	case isNull(raw):
 		return nil, nil
 	case raw[0] != '"':
-		return raw, nil
+		return bytes.Clone(raw), nil
+	}
+	text, err := jsontext.AppendUnquote(nil, raw)
+	switch {
+	case err == nil:
+		return text, nil
 	case !utf8.Valid(raw):
 		return binaryString(raw), nil
 	}
-	var text string
-	if err := json.Unmarshal(raw, &text); err != nil {
-		return nil, err
-	}
-	if strings.ContainsRune(text, utf8.RuneError) {
-		for _, m := range escapes.FindAllSubmatch(raw, -1) {
-			if m[1] != nil {
-				return nil, fmt.Errorf("%s has %s, half of a surrogate pair, which is no character; put binary data in %[1]s_base64", name, m[0])
-			}
+	for _, m := range escapes.FindAllSubmatch(raw, -1) {
+		if m[1] != nil {
+			return nil, fmt.Errorf("%s has %s, half of a surrogate pair, which is no character; put binary data in %[1]s_base64", name, m[0])
 		}
 	}
-	return []byte(text), nil
+	return nil, err
 }
 
 // binaryString returns the content of a well-formed JSON string, and keeps bytes that are not UTF-8.
 func binaryString(raw json.RawMessage) []byte {
 	return anyEscape.ReplaceAllFunc(raw[1:len(raw)-1], func(escape []byte) []byte {
-		var text string
-		_ = json.Unmarshal(fmt.Appendf(nil, `"%s"`, escape), &text) // well formed
-		return []byte(text)
+		return textio.Unquote(slices.Concat([]byte(`"`), escape, []byte(`"`)))
 	})
 }
 
@@ -137,7 +118,8 @@ func timestamp(raw json.RawMessage, warnings *inputWarnings) (time.Time, error) 
 	if isNull(raw) || text == "" || text == "-1" { // Kafka's "no timestamp"
 		return time.Time{}, nil
 	}
-	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
+	if raw[0] == '"' {
+		text = string(textio.Unquote(raw))
 		if t, hasOffset, ok := units.ParseDate(text, time.Local); ok {
 			if !hasOffset {
 				warnings.add("a timestamp without a time zone is read as local time; add Z or an offset, or set TZ")
@@ -145,7 +127,11 @@ func timestamp(raw json.RawMessage, warnings *inputWarnings) (time.Time, error) 
 			return t, nil
 		}
 	}
-	switch ms, err := units.ParseInt(fractionalMillis.ReplaceAllString(text, "$1")); {
+	whole := text
+	if strings.Contains(text, ".") {
+		whole = fractionalMillis.ReplaceAllString(text, "$1")
+	}
+	switch ms, err := units.ParseInt(whole); {
 	case err != nil || ms < 0:
 		return time.Time{}, fmt.Errorf("timestamp %.60q: it must be milliseconds since 1970, or have the form 2026-11-21T08:00:00.000Z", text)
 	case ms >= 1e9 && ms < 1e10, ms >= 1e13: // retention would delete the record at once, or never
@@ -162,14 +148,10 @@ func headersOf(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
 	switch {
 	case isNull(raw):
 	case raw[0] == '{':
-		dec := json.NewDecoder(bytes.NewReader(raw))
-		for _, err = dec.Token(); err == nil && dec.More(); {
-			var name json.Token
-			if name, err = dec.Token(); err == nil {
-				typed = append(typed, typedHeader{Key: fmt.Sprint(name)})
-				err = dec.Decode(&typed[len(typed)-1].Value)
-			}
-		}
+		err = textio.EachMember(raw, func(name, value []byte) error {
+			typed = append(typed, typedHeader{Key: string(name), Value: value})
+			return nil
+		})
 	case raw[0] == '[' && bytes.TrimSpace(raw[1:])[0] == '"':
 		typed, err = alternatingHeaders(raw)
 	default:

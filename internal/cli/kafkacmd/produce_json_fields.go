@@ -1,10 +1,11 @@
 package kafkacmd
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,58 +13,146 @@ import (
 	"github.com/raftsman/raftsman/internal/base/suggest"
 	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/schema"
 )
+
+// typedRecord is a line of --format json: what schema.AppendLine writes, or what people write in its place.
+// Its raw fields are parts of the line.
+type typedRecord struct {
+	Partition, Timestamp, Headers json.RawMessage
+	Key, KeyBase64                json.RawMessage
+	Value, ValueBase64            json.RawMessage
+	decodeNotes
+}
+
+// decodeNotes are what consume --decode adds to a line.
+type decodeNotes struct {
+	KeySchema   *schema.LineSchema `json:"key_schema"`
+	KeyError    string             `json:"key_error"`
+	ValueSchema *schema.LineSchema `json:"value_schema"`
+	ValueError  string             `json:"value_error"`
+}
+
+// storedNames are the names for which stored has a field, in order.
+var storedNames = []string{"headers", "key", "key_base64", "partition", "timestamp", "value", "value_base64"}
+
+// stored returns the field with a name in lower case, or nil.
+func (j *typedRecord) stored(name string) *json.RawMessage {
+	switch name {
+	case "headers":
+		return &j.Headers
+	case "key":
+		return &j.Key
+	case "key_base64":
+		return &j.KeyBase64
+	case "partition":
+		return &j.Partition
+	case "timestamp":
+		return &j.Timestamp
+	case "value":
+		return &j.Value
+	case "value_base64":
+		return &j.ValueBase64
+	}
+	return nil
+}
+
+// note returns the field of decodeNotes with a name in lower case, or nil.
+func (n *decodeNotes) note(name string) any {
+	switch name {
+	case "key_schema":
+		return &n.KeySchema
+	case "key_error":
+		return &n.KeyError
+	case "value_schema":
+		return &n.ValueSchema
+	case "value_error":
+		return &n.ValueError
+	}
+	return nil
+}
+
+// member is a name and a value of a JSON object.
+type member struct{ name, value []byte }
 
 // kcatRecord matches a line of kcat -J. Its strings hold a record's bytes, which need not be UTF-8.
 var kcatRecord = regexp.MustCompile(`^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"tstype":"`)
 
 // decodeRecord reads a JSON object, also with kcat's names. It refuses a field whose content would not be stored.
-func decodeRecord(line []byte) (j typedRecord, err error) {
-	unmarshal := textio.Unmarshal
-	if kcatRecord.Match(line) && json.Valid(line) {
-		unmarshal = json.Unmarshal
-	} else if textio.UnmarshalStrict(line, &j) == nil {
-		return j, nil
+// Names match in any case, and the last of equal ones counts.
+func decodeRecord(line []byte) (*typedRecord, error) {
+	text, err := textio.JSONText(line)
+	unchanged := err == nil && bytes.HasPrefix(line, text)
+	if !unchanged && kcatRecord.Match(line) && json.Valid(line) {
+		text = line
+	} else if err != nil {
+		return nil, err
 	}
-	var fields map[string]json.RawMessage
-	for _, into := range []any{&j, &fields} {
-		if err := unmarshal(line, into); err != nil {
-			return j, err
+	j := new(typedRecord)
+	others := make([]member, 0, 8)
+	foreign := false // a name is none that consume writes
+	err = textio.EachMember(text, func(name, value []byte) error {
+		lower := strings.ToLower(string(name))
+		if field := j.stored(lower); field != nil {
+			*field = value
+			return nil
 		}
+		if lower == "topic" || lower == "offset" {
+			return nil
+		}
+		others = append(others, member{name: name, value: value})
+		if note := j.note(lower); note != nil {
+			return json.Unmarshal(value, note)
+		}
+		foreign = true
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, cmp.Or(textio.Unmarshal(line, new(decodeNotes)), err) // which says where and why
+	case foreign:
+		return j, j.adopt(others)
 	}
-	known := map[string]*json.RawMessage{
-		"key": &j.Key, "key_base64": &j.KeyBase64, "value": &j.Value, "value_base64": &j.ValueBase64,
-		"headers": &j.Headers, "timestamp": &j.Timestamp, "partition": &j.Partition,
-	}
+	return j, nil
+}
+
+// adopt takes the members that other programs write in place of ours.
+func (j *typedRecord) adopt(others []member) error {
+	slices.Reverse(others)
+	slices.SortStableFunc(others, func(a, b member) int { return bytes.Compare(a.name, b.name) })
+	others = slices.CompactFunc(others, func(a, b member) bool { return bytes.Equal(a.name, b.name) })
 	var unknown []string
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		switch lower := strings.ToLower(name); {
-		case known[lower] != nil, slices.Contains([]string{"topic", "offset", "tstype", "broker", "key_schema_id", "value_schema_id"}, lower):
-		case lower == "payload" && j.Value != nil && isNull(j.Value) && !isNull(fields[name]):
-			return j, fmt.Errorf(`it has both "value":null, which is a tombstone, and %q: keep one`, name)
+	for _, m := range others {
+		switch lower := strings.ToLower(string(m.name)); {
+		case slices.Contains([]string{"tstype", "broker", "key_schema_id", "value_schema_id"}, lower):
+		case lower == "payload" && j.Value != nil && isNull(j.Value) && !isNull(m.value):
+			return fmt.Errorf(`it has both "value":null, which is a tombstone, and %q: keep one`, m.name)
 		case lower == "payload" && isNull(j.Value):
-			j.Value = fields[name]
+			j.Value = m.value
 		case lower == "ts" && j.Timestamp == nil:
-			j.Timestamp = fields[name]
+			j.Timestamp = m.value
 		case lower == "payload_error" && isNull(j.Value), lower == "key_error" && isNull(j.Key) && isNull(j.KeyBase64):
-			return j, fmt.Errorf("it has %q in place of the data; export the record again without decoding it", name)
-		case slices.Contains([]string{"key_schema", "key_error", "value_schema", "value_error"}, lower): // from consume --decode
-		default:
-			unknown = append(unknown, name)
+			return fmt.Errorf("it has %q in place of the data; export the record again without decoding it", m.name)
+		case j.note(lower) == nil:
+			unknown = append(unknown, string(m.name))
 		}
 	}
-	for _, name := range unknown {
-		if meant := suggest.NearestName(strings.ToLower(name), slices.Sorted(maps.Keys(known))); meant != "" && *known[meant] == nil {
-			return j, fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
+	return j.refuseUnknown(unknown)
+}
+
+func (j *typedRecord) refuseUnknown(names []string) error {
+	for _, name := range names {
+		if meant := suggest.NearestName(strings.ToLower(name), storedNames); meant != "" && *j.stored(meant) == nil {
+			return fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
 		}
 	}
 	switch {
-	case len(unknown) == 0:
-		return j, nil
+	case len(names) == 0:
+		return nil
 	case j.lacksValue():
-		return j, fmt.Errorf(`unknown field %.60q, and no "value"; a record has key, value, headers and timestamp; to store whole lines, leave out --format json`, unknown[0])
+		return fmt.Errorf(`unknown field %.60q, and no "value"; a record has key, value, headers and timestamp; to store whole lines, leave out --format json`, names[0])
 	default:
-		return j, fmt.Errorf(`unknown field %.60q, which would not be stored; a record has key, value, headers and timestamp; remove the field, or leave out --format json to store whole lines`, unknown[0])
+		return fmt.Errorf(`unknown field %.60q, which would not be stored; a record has key, value, headers and timestamp; remove the field, or leave out --format json to store whole lines`, names[0])
 	}
 }
 

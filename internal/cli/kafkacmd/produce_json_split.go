@@ -24,6 +24,7 @@ type jsonSplitter struct {
 	last  int64       // the number of the last record
 
 	open     []byte // the unclosed brackets of the record that is being joined
+	joined   []byte // its text
 	inArray  bool
 	noArrays bool // a record outside an array has been read
 }
@@ -35,6 +36,9 @@ var (
 )
 
 const jsonSpace = " \t\r"
+
+// usualDepth brackets can be open without an allocation.
+const usualDepth = 32
 
 func newJSONSplitter(source io.Reader, opts textio.Options) *jsonSplitter {
 	s := new(jsonSplitter)
@@ -55,7 +59,7 @@ func (s *jsonSplitter) elementEnd(unread []byte) int {
 	if rest = bytes.TrimLeft(rest, " \t"); !inArray || !bytes.HasPrefix(rest, []byte("{")) {
 		return 0
 	}
-	if n, open := scanJSON(rest, nil); len(open) == 0 {
+	if n, open := scanJSON(rest, make([]byte, 0, usualDepth)); len(open) == 0 {
 		return len(unread) - len(rest) + n
 	}
 	return 0
@@ -119,7 +123,7 @@ func (s *jsonSplitter) split() (textio.Line, error) {
 }
 
 func isUnfinishedObject(text []byte) bool {
-	if _, open := scanJSON(text, nil); len(open) == 0 || text[0] != '{' {
+	if _, open := scanJSON(text, make([]byte, 0, usualDepth)); len(open) == 0 || text[0] != '{' {
 		return false
 	}
 	line := io.MultiReader(bytes.NewReader(text), bytes.NewReader([]byte("\n")))
@@ -129,8 +133,8 @@ func isUnfinishedObject(text []byte) bool {
 // join reads one value, which may span lines. It gives up before a line that opens the next record:
 // an object where JSON allows none, or one that is indented by at most indent.
 func (s *jsonSplitter) join(indent int) (textio.Line, error) {
-	record := textio.Line{Number: s.line.Number, Converted: s.line.Converted}
-	defer func() { s.open = nil }()
+	record := textio.Line{Number: s.line.Number, Converted: s.line.Converted, Text: s.joined[:0]}
+	defer func() { s.open = s.open[:0] }()
 	for n, last := 0, byte(0); ; {
 		n, s.open = scanJSON(s.line.Text, s.open)
 		if text := bytes.TrimSpace(s.line.Text[:n]); len(text) > 0 {
@@ -153,6 +157,7 @@ func (s *jsonSplitter) join(indent int) (textio.Line, error) {
 			break
 		}
 	}
+	s.joined = record.Text
 	var compact bytes.Buffer
 	if s.line.Number > record.Number && json.Compact(&compact, record.Text) == nil {
 		record.Text = compact.Bytes() // the file's indentation is no part of a value
@@ -169,24 +174,31 @@ func expectsValue(last byte, open []byte) bool {
 // scanJSON scans a line from inside the open brackets. It returns how many bytes belong to the outermost
 // value, and which brackets are still open after them.
 func scanJSON(line, open []byte) (n int, stillOpen []byte) {
-	inString := false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
-		case inString && c == '\\':
-			i++
 		case c == '"':
-			inString = !inString
-		case inString:
+			i = stringEnd(line, i)
 		case len(open) == 0 && (c == ',' || c == ']'):
-			return i, nil
+			return i, open
 		case c == '{', c == '[':
 			open = append(open, c)
 		case c == '}', c == ']':
 			if len(open) <= 1 {
-				return i + 1, nil
+				return i + 1, open[:0]
 			}
 			open = open[:len(open)-1]
 		}
 	}
 	return len(line), open
+}
+
+// stringEnd returns the position of the quote that closes the one at start, or one beyond the line.
+func stringEnd(line []byte, start int) int {
+	i := start + 1
+	for ; i < len(line) && line[i] != '"'; i++ {
+		if line[i] == '\\' {
+			i++
+		}
+	}
+	return i
 }

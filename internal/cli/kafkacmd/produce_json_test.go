@@ -22,7 +22,7 @@ func readJSON(t *testing.T, text string, fromLine int64) string {
 		t.Fatal(err)
 	}
 	in.limit.bytes = MaxLine
-	if err := in.each(t.Context(), strings.NewReader(text), func(l inputLine) error {
+	if err := in.each(t.Context(), strings.NewReader(text), fromLine, func(l inputLine) error {
 		if r := l.record; r != nil {
 			fmt.Fprintf(&got, "%d:%s=%s", l.number, r.Key, r.Value)
 			if !r.Timestamp.IsZero() {
@@ -51,6 +51,8 @@ func TestJSONInputs(t *testing.T) {
 	stored("\ufeff[\r\n {\r\n  \"value\": {\r\n \"a\": 1}\r\n },\r\n\r\n {\"value\":2}\r\n]\r\n", `2:={"a":1};7:=2;`)
 	stored(`{"topic":"t","partition":0,"offset":1,"tstype":"create","ts":1798629657577,"broker":1,"headers":["a","b","c",null],"key":"k","payload":"é`+"\xff"+`\u0000"}`,
 		"1:k=é\xff\x00 1798629657577 [{a b} {c }];")
+	stored(`{"topic":"t","partition":0,"offset":1,"tstype":"create","payload":[1,`+"\r2]}\n", "1:=[1,\r2];")
+	stored(`{"KEY":"a","key":"b","payload":1,"payl\u006fad":2}`, "1:b=2;")
 	const rpk = `{
   "topic": "t",
   "value": "v",
@@ -82,6 +84,7 @@ func TestJSONInputs(t *testing.T) {
 	}
 	says(`[{"key":"a"},{"key":"b","value":null}]`, `line 1: it has no "value"`, "2:b=;")
 	says(`{"key":"a","value_base64":null}`, `it has no "value"`)
+	says(`{"value":1,"value_error":2}`, "column 26: value_error must be text")
 	says(`{}`, `it has no "value"`)
 	says(`[{"value":1,"id":1},{"value":2}]`, `line 1: unknown field "id", which would not be stored`, "2:=2;")
 	says(`{"value":1,"timestamp":"2026-03-01 10:00:00"}`, "time zone", fmt.Sprint(time.Date(2026, 3, 1, 10, 0, 0, 0, time.Local).UnixMilli()))

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// lineParser makes a record of a line, whose bytes it may keep.
+// lineParser makes a record of a line, and keeps none of its bytes.
 type lineParser func(line []byte) (*kgo.Record, error)
 
 // parser is what --format, --key, --key-separator and --header ask for.
@@ -37,7 +37,7 @@ func (p *produceFlags) parser() (lineParser, error) {
 }
 
 func (p *produceFlags) parseLine(line []byte) (*kgo.Record, error) {
-	key, value, ok := splitKey(line, []byte(p.keySeparator))
+	key, value, ok := splitKey(bytes.Clone(line), []byte(p.keySeparator))
 	if !ok {
 		return nil, fmt.Errorf("it has no key: it does not contain %q", p.keySeparator)
 	}

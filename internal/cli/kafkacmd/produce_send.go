@@ -19,10 +19,10 @@ import (
 	"github.com/raftsman/raftsman/internal/client/clientutil"
 )
 
-// newPace limits how many records are written in a second; 0 is no limit.
+// newPace limits how many records are written in a second. It returns nil for 0, which is no limit.
 func newPace(perSecond float64) *rate.Limiter {
 	if perSecond <= 0 {
-		return rate.NewLimiter(rate.Inf, 0)
+		return nil
 	}
 	return rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond/100)))
 }
@@ -50,7 +50,7 @@ type sender struct {
 	client  *kgo.Client
 	large   *kgo.Client // for records that fit the topic only when compressed; may be client
 	in      *input
-	pace    *rate.Limiter
+	pace    *rate.Limiter // may be nil
 	timeout deliveryTimeout
 	notes   io.Writer
 	pending sync.WaitGroup
@@ -81,7 +81,10 @@ func (s *sender) sendAll(parent context.Context, source io.Reader) (err error) {
 	defer stop()
 	s.stop, s.last = stop, s.in.fromLine-1
 	read := make(chan error, 1)
-	go func() { read <- s.in.each(ctx, source, func(l inputLine) error { return s.send(ctx, l) }) }()
+	source = pausingReader{Reader: source, onPause: func(paused context.Context) {
+		_ = s.client.Flush(paused) // each record reports its own result
+	}}
+	go func() { read <- s.in.all(ctx, source, func(l inputLine) error { return s.send(ctx, l) }) }()
 	select {
 	case err = <-read:
 	case <-ctx.Done():
@@ -108,7 +111,7 @@ func (s *sender) sendAll(parent context.Context, source io.Reader) (err error) {
 }
 
 func (s *sender) send(ctx context.Context, l inputLine) error {
-	if l.record != nil && s.pace.Wait(ctx) != nil {
+	if l.record != nil && s.pace != nil && s.pace.Wait(ctx) != nil {
 		return errInterrupted
 	}
 	before, err := s.admit(l)

@@ -51,10 +51,10 @@ func (e *export) take() string {
 }
 
 func (e *export) storedLine(_ context.Context, r *decodedRecord) {
-	e.part.Write(schema.NewLine(r.Record).Append(e.part.AvailableBuffer(), [2]schema.Result{}))
+	e.part.Write(schema.AppendLine(e.part.AvailableBuffer(), r.Record, [2]schema.Result{}))
 }
 
 func (e *export) decodedLine(ctx context.Context, r *decodedRecord) {
 	decoded := [2]schema.Result{schema.Key: r.content(ctx, schema.Key).decoded, schema.Value: r.content(ctx, schema.Value).decoded}
-	e.part.Write(schema.NewLine(r.Record).Append(e.part.AvailableBuffer(), decoded))
+	e.part.Write(schema.AppendLine(e.part.AvailableBuffer(), r.Record, decoded))
 }

@@ -3,10 +3,9 @@ package dashboard
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"regexp"
-	"strings"
+	"strconv"
 	"unicode"
 	"unicode/utf8"
 
@@ -26,20 +25,33 @@ const (
 func (e *export) csvRow(ctx context.Context, r *decodedRecord) {
 	key, keyEncoding := cellText(r.content(ctx, schema.Key))
 	value, valueEncoding := cellText(r.content(ctx, schema.Value))
-	line := schema.NewLine(r.Record)
 	var headers []byte
-	if len(line.Headers) > 0 {
-		headers, _ = json.Marshal(line.Headers) // strings and bytes
+	if len(r.Headers) > 0 {
+		headers = userinput.ReadableJSON(schema.AppendHeaders(nil, r.Headers))
 	}
-	fmt.Fprintf(&e.part, "%d,%d,%s,", r.Partition, r.Offset, line.Timestamp)
-	for _, text := range []string{key, value, string(userinput.ReadableJSON(headers))} {
+	row := append(strconv.AppendInt(e.part.AvailableBuffer(), int64(r.Partition), 10), ',')
+	row = append(strconv.AppendInt(row, r.Offset, 10), ',')
+	row = append(schema.AppendTimestamp(row, r.Timestamp), ',')
+	for _, text := range []string{key, value, string(headers)} {
 		if text = keepAsText(text); len(text) > spreadsheetCell && utf16Len(text) > spreadsheetCell {
 			e.longCells++
 		}
-		// Always in quotes: some spreadsheets also split at semicolons and tabs.
-		fmt.Fprintf(&e.part, `"%s",`, strings.ReplaceAll(text, `"`, `""`))
+		row = append(appendCell(row, text), ',')
 	}
-	fmt.Fprintf(&e.part, "%s,%s\r\n", keyEncoding, valueEncoding)
+	row = append(append(row, keyEncoding...), ',')
+	e.part.Write(append(append(row, valueEncoding...), "\r\n"...))
+}
+
+// appendCell always writes quotes: some spreadsheets also split at semicolons and tabs.
+func appendCell(row []byte, text string) []byte {
+	row = append(row, '"')
+	for _, c := range []byte(text) {
+		if c == '"' {
+			row = append(row, c)
+		}
+		row = append(row, c)
+	}
+	return append(row, '"')
 }
 
 func cellText(c *content) (text, encoding string) {

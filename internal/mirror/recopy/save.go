@@ -122,7 +122,7 @@ func (o *output) write(r *kgo.Record) error {
 		o.file, o.buffer = file, bufio.NewWriterSize(io.NewOffsetWriter(file, 0), 256<<10)
 	}
 	o.Records++
-	_, err := o.buffer.Write(schema.NewLine(r).Append(o.buffer.AvailableBuffer(), [2]schema.Result{}))
+	_, err := o.buffer.Write(schema.AppendLine(o.buffer.AvailableBuffer(), r, [2]schema.Result{}))
 	return err
 }
 
