@@ -205,6 +205,7 @@ func (g *Gateway) routes(opts Options) http.Handler {
 	mux := http.NewServeMux()
 	with := connect.WithHandlerOptions(append(codecs(),
 		connect.WithReadMaxBytes(opts.Limits.MaxRequestBytes),
+		fastGzip(),
 		connect.WithCompressMinBytes(1<<10),
 		connect.WithInterceptors(&answers{g}),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {

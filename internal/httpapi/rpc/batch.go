@@ -39,6 +39,12 @@ func encodeBatch(records []*v1.Record, compression v1.Compression, p *v1.Produce
 	if p != nil {
 		b.Producer = &record.Sequence{ID: p.Id, Epoch: int16(p.Epoch), First: p.Sequence}
 	}
+	const framingBytes = 16 // of a record
+	size := 0
+	for _, r := range records {
+		size += framingBytes + len(r.Key) + len(r.GetKeyText()) + len(r.Value) + len(r.GetValueText())
+	}
+	b.Grow(size)
 	now := at.UnixMilli()
 	var headers []kmsg.Header
 	for _, r := range records {

@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+	"github.com/klauspost/compress/gzip"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/base/textio"
 )
 
@@ -26,6 +28,16 @@ func codecs() []connect.HandlerOption {
 	return []connect.HandlerOption{
 		connect.WithCodec(protoCodec{}), connect.WithCodec(jsonCodec{"json"}), connect.WithCodec(jsonCodec{"json; charset=utf-8"}),
 	}
+}
+
+// fastGzip replaces connect's gzip, whose level costs more than all the rest of a call. Most HTTP clients ask for gzip.
+func fastGzip() connect.HandlerOption {
+	return connect.WithCompression("gzip",
+		func() connect.Decompressor { return new(gzip.Reader) },
+		func() connect.Compressor {
+			w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // only a level can be wrong
+			return w
+		})
 }
 
 var errNotProto = errors.New("BUG: not a protobuf message")
@@ -116,11 +128,20 @@ func (c jsonCodec) Marshal(message any) ([]byte, error) { return c.MarshalAppend
 
 // MarshalAppend is Marshal into a buffer.
 func (jsonCodec) MarshalAppend(dst []byte, message any) ([]byte, error) {
-	m, ok := message.(proto.Message)
-	if !ok {
+	w := jsonWriter{out: dst}
+	switch m := message.(type) {
+	case *v1.FetchResponse:
+		w.fetchResponse(m)
+	case *v1.ConsumeResponse:
+		w.consumeResponse(m)
+	case *v1.ProduceResponse:
+		w.produceResponse(m)
+	case proto.Message:
+		return protojson.MarshalOptions{EmitDefaultValues: true}.MarshalAppend(dst, m)
+	default:
 		return nil, errNotProto
 	}
-	return protojson.MarshalOptions{EmitDefaultValues: true}.MarshalAppend(dst, m)
+	return w.out, w.err
 }
 
 // MarshalStable implements what GET needs.

@@ -136,7 +136,8 @@ func (c *chunks) add(r record.Record, most int) error {
 	if n := r.HeaderCount(); n > maxHeaders {
 		return &said{kerr.InvalidRecord, fmt.Sprintf("the record has %d headers, and the limit over HTTP is %d: continue at offset %d", n, maxHeaders, r.Offset+1)}
 	}
-	if c.weight >= most || len(c.records) >= chunkCount {
+	enough := c.r.most > 0 && int64(len(c.records)) >= c.r.most // the client would not get further ones
+	if c.weight >= most || len(c.records) >= chunkCount || enough {
 		if err := c.flush(); err != nil {
 			return err
 		}
@@ -168,12 +169,20 @@ func (c *chunks) settle() error {
 
 // consumed copies a record for a client.
 func consumed(r record.Record, partition int32, text bool) *v1.Consumed {
-	c := &v1.Consumed{Partition: partition, Offset: r.Offset, Time: timestamppb.New(time.UnixMilli(r.Timestamp))}
+	var together struct { // one allocation instead of four
+		record     v1.Consumed
+		time       timestamppb.Timestamp
+		key, value string
+	}
+	at := time.UnixMilli(r.Timestamp)
+	together.time.Seconds, together.time.Nanos = at.Unix(), int32(at.Nanosecond())
+	c := &together.record
+	c.Partition, c.Offset, c.Time = partition, r.Offset, &together.time
 	if r.Timestamp == -1 || c.Time.CheckValid() != nil {
 		c.Time = nil // none, or none that can be shown
 	}
-	c.Key, c.KeyText = shown(r.Key, text)
-	c.Value, c.ValueText = shown(r.Value, text)
+	c.Key, c.KeyText = shown(r.Key, text, &together.key)
+	c.Value, c.ValueText = shown(r.Value, text, &together.value)
 	r.Headers(func(key string, value []byte) {
 		h := &v1.Header{Key: key}
 		if !utf8.ValidString(key) {
@@ -187,14 +196,14 @@ func consumed(r record.Record, partition int32, text bool) *v1.Consumed {
 	return c
 }
 
-// shown is a copy of what is stored, as bytes or as text.
-func shown(stored []byte, text bool) ([]byte, *string) {
+// shown is a copy of what is stored, as bytes or else as text in into.
+func shown(stored []byte, text bool, into *string) ([]byte, *string) {
 	switch {
 	case stored == nil:
 		return nil, nil
 	case text && utf8.Valid(stored) && !swells(stored):
-		s := string(stored)
-		return nil, &s
+		*into = string(stored)
+		return nil, into
 	}
 	return append([]byte{}, stored...), nil
 }

@@ -112,6 +112,7 @@ func (p *peers) records(node int32, opts ...connect.ClientOption) (raftsmanv1con
 	if peer.HTTP == "" {
 		return nil, fmt.Errorf("the HTTP address of node %d is not known", node)
 	}
+	opts = append(opts, connect.WithAcceptCompression("gzip", nil, nil)) // none: a node's CPU is scarcer than its network
 	return raftsmanv1connect.NewRecordServiceClient(p.client, "http://"+peer.HTTP, opts...), nil
 }
 

@@ -146,13 +146,15 @@ func (g *Gateway) split(info *backend.TopicInfo, msg *v1.ProduceRequest) []*batc
 	var all []*batch
 	keyed := kgo.StickyKeyPartitioner(nil).ForTopic(info.Name)
 	keyless := int32(-1)
+	probe := new(kgo.Record)
 	for i, r := range msg.Records {
 		var index int32
 		switch key := keyOf(r); {
 		case msg.Partition != nil:
 			index = *msg.Partition
 		case key != nil:
-			index = int32(keyed.Partition(&kgo.Record{Key: key}, len(info.Partitions)))
+			probe.Key = key
+			index = int32(keyed.Partition(probe, len(info.Partitions)))
 		default:
 			if keyless < 0 {
 				keyless = g.anyPartition(info)
@@ -353,8 +355,10 @@ func produced(msg *v1.ProduceRequest, batches []*batch) (*connect.Response[v1.Pr
 	var by []int32
 	doubtful, some := false, false
 	for _, b := range batches {
+		written := make([]v1.Written, len(b.at))
 		for i, at := range b.at {
-			w := &v1.Written{Partition: b.index, Offset: -1}
+			w := &written[i]
+			w.Partition, w.Offset = b.index, -1
 			if b.err == nil {
 				w.Offset = b.base + int64(i)
 			}

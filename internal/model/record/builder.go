@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -23,6 +24,9 @@ type Sequence struct {
 	Epoch int16
 	First int32
 }
+
+// Grow makes room for records of so many bytes.
+func (b *Builder) Grow(bytes int) { b.records = slices.Grow(b.records, bytes) }
 
 // Add appends a record with a timestamp in milliseconds. A nil key or value is null.
 func (b *Builder) Add(timestamp int64, key, value []byte, headers ...kmsg.Header) {
