@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/model/record"
@@ -207,8 +208,15 @@ func (w *partWriter) read(ctx context.Context, name string, from, next int64) (*
 	return &o, nil
 }
 
+// objectBuffers are empty. Growing one for each partition would copy its first object several times.
+var objectBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // copy reads the rest from the cluster.
 func (w *partWriter) copy(ctx context.Context) error {
+	buf := objectBuffers.Get().(*[]byte)
+	defer objectBuffers.Put(buf)
+	*buf = slices.Grow(*buf, w.opts.ObjectBytes)
+	w.buf = *buf
 	moved, planned, catchUp := time.Now(), w.part.End, time.Now().Add(patience)
 	for w.next < w.part.End {
 		data, start, end, err := w.src.fetch(ctx, w.topic.Name, w.topic.ID, w.part.Partition, w.next)
