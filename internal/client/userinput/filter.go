@@ -60,7 +60,7 @@ func parseHeader(text string) (Header, error) {
 
 // Wants searches a key or value as it is stored, and as readable JSON. One that is missing matches nothing.
 func (f *Filter) Wants(r *kgo.Record) bool {
-	has := func(p *Pattern, data []byte) bool { return p == nil || p.Matches(data) || p.Matches(StoredJSON(data)) }
+	has := func(p *Pattern, data []byte) bool { return p == nil || p.Matches(data) || p.MatchesReadable(data) }
 	return f.WantsHeaders(r) && has(f.Key, r.Key) && has(f.Value, r.Value)
 }
 

@@ -20,6 +20,8 @@ type Pattern struct {
 	spellings [][]byte
 	compact   []byte // the substring without jsonSpaces, to be found in objects and arrays
 	binary    []byte // the substring read as hex, to be found in binary data
+	// withinToken is set for a substring without JSON's punctuation, which therefore cannot span two tokens.
+	withinToken bool
 }
 
 // How the console shows binary data, and characters that would hide or reorder text.
@@ -56,6 +58,7 @@ func ParsePattern(name, text string) (*Pattern, error) {
 		return string(rune(n))
 	})
 	p := &Pattern{spellings: slices.CompactFunc([][]byte{[]byte(text), []byte(controls)}, bytes.Equal)}
+	p.withinToken = !strings.ContainsAny(controls, "{}[]:,")
 	if compact := jsonSpaces.Replace(controls); compact != controls {
 		p.compact = []byte(compact)
 	}
@@ -99,6 +102,15 @@ func (p *Pattern) Find(data []byte, limit int) (found []Span) {
 
 // Matches reports whether the data has a match.
 func (p *Pattern) Matches(data []byte) bool { return len(p.Find(data, 1)) > 0 }
+
+// MatchesReadable reports whether the StoredJSON of data has a match, given that data itself has none.
+func (p *Pattern) MatchesReadable(data []byte) bool {
+	if p.withinToken && bytes.IndexByte(data, '\\') < 0 { // only spaces between tokens could go
+		return false
+	}
+	readable := StoredJSON(data)
+	return !bytes.Equal(readable, data) && p.Matches(readable)
+}
 
 // IsBinary reports whether the console shows a value in hex.
 func IsBinary(data []byte) bool {

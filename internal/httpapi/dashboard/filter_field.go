@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/raftsman/raftsman/internal/base/textio"
 	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/schema"
 )
@@ -110,9 +111,13 @@ func (w *fieldWalk) value(rest string, onPath bool) {
 	switch w.document[start] {
 	case '{':
 		for w.next('}') {
-			inner, named := cutName(rest, unquote(w.scalar()))
+			name := w.scalar()
 			w.at++ // the colon
-			w.value(inner, onPath && named)
+			if onPath {
+				w.value(cutName(rest, textio.Unquote(name)))
+			} else {
+				w.value("", false)
+			}
 		}
 	case '[':
 		name, _, _ := strings.Cut(strings.TrimPrefix(rest, "."), ".")
@@ -179,9 +184,11 @@ func (w *fieldWalk) scalar() []byte {
 }
 
 // cutName removes a name, which may have dots itself, from the start of a path.
-func cutName(path, name string) (rest string, ok bool) {
-	if rest, ok = strings.CutPrefix(path, "."+name); ok && (rest == "" || rest[0] == '.') {
-		return rest, true
+func cutName(path string, name []byte) (rest string, ok bool) {
+	end := len(".") + len(name)
+	if len(path) < end || path[len("."):end] != string(name) {
+		return "", false
 	}
-	return "", false
+	rest = path[end:]
+	return rest, rest == "" || rest[0] == '.'
 }

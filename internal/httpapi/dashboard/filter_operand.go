@@ -3,7 +3,6 @@ package dashboard
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +34,8 @@ type operand struct {
 
 const maxTimeLength = 80
 
-var numberSyntax = regexp.MustCompile(`^[-+]?(\d*)(?:\.(\d*))?(?:[eE]([-+]?\d{1,18}))?$`)
+// maxExponentDigits fit into an int64.
+const maxExponentDigits = 18
 
 func parseOperand(text string) operand {
 	if n, ok := parseNumber(text); ok {
@@ -72,19 +72,47 @@ func parseNumber(text string) (operand, bool) {
 		n.exponent, n.code = math.MaxInt64, true
 		return n, true
 	}
-	m := numberSyntax.FindStringSubmatch(text)
-	if m == nil || m[1] == "" && m[2] == "" {
+	whole, fraction, power, ok := splitNumber(text)
+	if !ok {
 		return operand{}, false
 	}
-	whole, fraction := m[1], m[2]
 	digits := strings.TrimLeft(whole+fraction, "0")
 	if digits == "" {
 		n.sign = 0
 	}
-	exponent, _ := strconv.ParseInt(cmp.Or(m[3], "0"), 10, 64) // 18 digits fit
+	exponent, _ := strconv.ParseInt(cmp.Or(power, "0"), 10, 64) // it fits
 	n.digits, n.exponent = strings.TrimRight(digits, "0"), exponent+int64(len(digits)-len(fraction))
-	n.code = text[0] == '+' || len(whole) > 1 && whole[0] == '0' || m[3] != "" && !strings.ContainsAny(text, ".+-")
+	n.code = text[0] == '+' || len(whole) > 1 && whole[0] == '0' || power != "" && !strings.ContainsAny(text, ".+-")
 	return n, true
+}
+
+// splitNumber takes a decimal number such as -1.5e+3. The digits before the point or those after it may be missing.
+func splitNumber(text string) (whole, fraction, power string, ok bool) {
+	whole, rest := cutDigits(withoutSign(text))
+	if afterPoint, found := strings.CutPrefix(rest, "."); found {
+		fraction, rest = cutDigits(afterPoint)
+	}
+	if rest != "" && (rest[0] == 'e' || rest[0] == 'E') {
+		var digits string
+		power = rest[1:]
+		digits, rest = cutDigits(withoutSign(power))
+		if digits == "" || len(digits) > maxExponentDigits {
+			return "", "", "", false
+		}
+	}
+	return whole, fraction, power, rest == "" && len(whole)+len(fraction) > 0
+}
+
+func withoutSign(text string) string {
+	if text != "" && (text[0] == '+' || text[0] == '-') {
+		return text[1:]
+	}
+	return text
+}
+
+func cutDigits(text string) (digits, rest string) {
+	rest = strings.TrimLeftFunc(text, func(r rune) bool { return r >= '0' && r <= '9' })
+	return text[:len(text)-len(rest)], rest
 }
 
 // compare orders two operands of the same kind, other than text.
