@@ -64,7 +64,9 @@ func (s *site) command(ctx context.Context, args ...string) *exec.Cmd {
 // runClient runs a program to its end. Its error has what the program said.
 func runClient(cmd *exec.Cmd, stdin io.Reader, stdout io.Writer) error {
 	var said bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, &said
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = &said
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s: %w: %.2000s", cmd, err, &said)
 	}

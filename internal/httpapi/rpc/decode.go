@@ -177,7 +177,8 @@ func consumed(r record.Record, partition int32, text bool) *v1.Consumed {
 	at := time.UnixMilli(r.Timestamp)
 	together.time.Seconds, together.time.Nanos = at.Unix(), int32(at.Nanosecond())
 	c := &together.record
-	c.Partition, c.Offset, c.Time = partition, r.Offset, &together.time
+	c.Partition, c.Offset = partition, r.Offset
+	c.Time = &together.time
 	if r.Timestamp == -1 || c.Time.CheckValid() != nil {
 		c.Time = nil // none, or none that can be shown
 	}
