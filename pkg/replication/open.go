@@ -64,6 +64,7 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 	if s, ok := g.store.(aheadLog); ok {
 		g.ahead.log = s
 	}
+	g.attachPlacer()
 	g.trans.SetCommitLimit(g.tellable)
 	if err := g.bootstrapOnce(); err != nil {
 		return nil, err

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // store is a group's log and its stable values.
@@ -74,12 +76,18 @@ type sharedLog interface {
 	SetUrgent(on bool)
 	Park(on bool)
 	SetVoteWith(candidate, key, val []byte) error
+	SetPlacer(place wal.Placer)
+	Locate(index, term uint64, skip, size int) *wal.Extent
 }
 
-// sharedStore is a handle on the node's write-ahead log; closing it is nothing.
+// sharedStore is a handle on the node's write-ahead log.
 type sharedStore struct{ sharedLog }
 
-func (sharedStore) Close() error { return nil }
+// Close lets go of the state machine. The entries stay.
+func (s sharedStore) Close() error {
+	s.SetPlacer(nil)
+	return nil
+}
 
 // countedStore tells the disk history about entries and votes in a store that has no
 // position of its own, and the host how long they take.

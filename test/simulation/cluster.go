@@ -128,6 +128,7 @@ func (m *member) onDisk(op vfs.Op, name string) error {
 
 // mount returns the file system for a start of the node.
 func (m *member) mount() vfs.FS {
+	m.disk.SetSmallestClone(2 * vfs.PageSize) // so that the records of a flood are large
 	fsys := vfs.NewFailAll(m.drive.Wrap(m.disk), m.onDisk)
 	if m.size == 0 {
 		return fsys

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func ownMounts(t *testing.T) bool {
 	return false
 }
 
-// disk is an ext4 file system in a sparse file.
+// disk is a file system in a sparse file.
 type disk struct {
 	t       *testing.T
 	image   string
@@ -54,8 +55,28 @@ type disk struct {
 }
 
 // newDisk makes and mounts a file system; it is unmounted when the test ends,
-// after the processes that were started later.
+// after the processes that were started later. It is ext4 with the given options, or
+// XFS with RAFTSMAN_FS=xfs.
 func newDisk(t *testing.T, bytes int64, options string) *disk {
+	t.Helper()
+	if os.Getenv("RAFTSMAN_FS") == "xfs" {
+		return newXFS(t, bytes)
+	}
+	return newDiskOf(t, "ext4", bytes, options)
+}
+
+func newXFS(t *testing.T, bytes int64) *disk {
+	t.Helper()
+	return newDiskOf(t, "xfs", bytes, "")
+}
+
+var mkfsFlags = map[string][]string{
+	// No lazy initialization: a kernel thread would write for minutes.
+	"ext4": {"-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0"},
+	"xfs":  {"-q", "-m", "reflink=1"},
+}
+
+func newDiskOf(t *testing.T, kind string, bytes int64, options string) *disk {
 	t.Helper()
 	base := t.TempDir()
 	d := &disk{t: t, image: filepath.Join(base, "image"), dir: filepath.Join(base, "mnt"), options: "loop"}
@@ -73,8 +94,7 @@ func newDisk(t *testing.T, bytes int64, options string) *disk {
 	if err := os.Mkdir(d.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	// No lazy initialization: a kernel thread would write for minutes.
-	command(t, "", "mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
+	command(t, "", "mkfs."+kind, append(slices.Clone(mkfsFlags[kind]), d.image)...)
 	d.mount()
 	t.Cleanup(func() {
 		d.unfreeze()
@@ -118,7 +138,7 @@ func (d *disk) remount() {
 // lost, the journal's own tail included, and from now on every access fails with
 // EIO, until remount.
 func (d *disk) powerOff() error {
-	const fsIocShutdown, noLog = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	const fsIocShutdown, noLog = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH; XFS has the same
 	f, err := os.Open(d.dir)
 	if err != nil {
 		return err

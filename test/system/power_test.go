@@ -31,10 +31,15 @@ func onDisks(t *testing.T, bytes int64, options func() string, flags ...string) 
 	for range 3 {
 		disks = append(disks, newDisk(t, bytes, options()))
 	}
-	c := startClusterWith(t, 3, 5*time.Second, func(id int) []string {
+	return startOn(t, disks, flags...), disks
+}
+
+// startOn starts a node on each disk.
+func startOn(t *testing.T, disks []*disk, flags ...string) *cluster {
+	t.Helper()
+	return startClusterWith(t, len(disks), 5*time.Second, func(id int) []string {
 		return append([]string{"--data-dir", disks[id-1].data()}, flags...)
 	})
-	return c, disks
 }
 
 func plain() string { return "" }

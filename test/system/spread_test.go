@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,6 +40,7 @@ type spread struct {
 	rnd    *rand.Rand // of run
 	stop   chan struct{}
 	done   chan struct{}
+	large  atomic.Bool // some records have over half a MiB
 
 	mu     sync.Mutex
 	places []place // what run writes to
@@ -56,7 +58,7 @@ func startSpread(t *testing.T, brokers []string, seed uint64) *spread {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(time.Millisecond), kgo.MaxBufferedRecords(1000), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(500*time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.MaxBufferedBytes(8*mebi), kgo.MetadataMinAge(500*time.Millisecond), kgo.UnknownTopicRetries(-1),
 	)
 	if err != nil {
 		t.Fatal(err)
@@ -102,6 +104,9 @@ func (s *spread) run() {
 		}
 		p := s.places[s.rnd.IntN(len(s.places))]
 		s.mu.Unlock()
+		if s.large.Load() && s.rnd.IntN(3) == 0 {
+			s.write(p, mebi/2+s.rnd.IntN(400_000))
+		}
 		for range 1 + s.rnd.IntN(32) {
 			s.write(p, s.rnd.IntN(3000))
 		}

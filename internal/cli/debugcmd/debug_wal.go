@@ -189,6 +189,10 @@ func (d *walDump) frame(f wal.Frame) error {
 		if f.AppendedAt.Unix() > 0 {
 			shown.At = f.AppendedAt.Format(time.RFC3339Nano)
 		}
+	case wal.KindRelease:
+		if f.IsPadding() {
+			shown.Type = "padding"
+		}
 	case wal.KindVote:
 		shown.Detail = "for " + quoteShort(f.Data, 64)
 	case wal.KindStable:

@@ -26,6 +26,7 @@ type batchOutcome struct {
 type entry struct {
 	command
 	data   []byte // the command's record batches
+	log    *raft.Log
 	term   uint64
 	logged int64 // see AppendResult.Logged
 }
@@ -45,7 +46,8 @@ func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error)
 		return &outcome{err: err}, nil
 	}
 	p.steady.newest = max(p.steady.newest, c.time)
-	e := entry{command: c, data: data, term: l.Term}
+	e := entry{command: c, data: data, log: l, term: l.Term}
+	p.lastIndex = l.Index
 	if !l.AppendedAt.IsZero() {
 		e.logged = l.AppendedAt.UnixNano()
 	}

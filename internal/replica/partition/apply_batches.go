@@ -81,7 +81,7 @@ func (p *Partition) applyRecords(b record.Batch, number int64, start producers.S
 
 // appendAt adds a batch of an entry to the segments, at the offset base.
 func (p *Partition) appendAt(b record.Batch, base int64, e entry) error {
-	if err := p.log.Append(b, base, int32(e.term)); err != nil {
+	if err := p.log.AppendFrom(p.originOf(b, e.log), b, base, int32(e.term)); err != nil {
 		return err
 	}
 	p.next = base + int64(b.LastOffsetDelta()) + 1

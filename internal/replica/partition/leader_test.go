@@ -29,7 +29,11 @@ type soleLeader struct {
 
 func newSoleLeader(t *testing.T) *soleLeader {
 	t.Parallel()
-	l, cfg := &soleLeader{expect: expect{t}, changed: make(chan struct{}, 1)}, aloneOn(t, vfs.NewMem())
+	return soleLeaderOn(t, vfs.NewMem())
+}
+
+func soleLeaderOn(t *testing.T, disk vfs.FS) *soleLeader {
+	l, cfg := &soleLeader{expect: expect{t}, changed: make(chan struct{}, 1)}, aloneOn(t, disk)
 	l.level.Store(featurelevel.Known)
 	cfg.Level, cfg.Now = func() int { return int(l.level.Load()) }, func() time.Time { return time.UnixMilli(l.now.Load()) }
 	cfg.Index, cfg.OnChange = 9, func() { signal(l.changed) }

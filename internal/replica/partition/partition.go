@@ -49,6 +49,8 @@ type Partition struct {
 	next    int64         // offset of the next record
 	broken  error         // the failure after which no command is applied, or nil
 	corrupt *CorruptError // why the segments cannot be opened
+	// lastIndex is that of the last entry with a command for the partition.
+	lastIndex uint64
 	// producersRestored is set from the loading of a snapshot until its producers are counted.
 	producersRestored bool
 
@@ -68,6 +70,7 @@ type Partition struct {
 	mu          sync.Mutex
 	log         *seglog.Log // written under applyMu and mu
 	offsets     Offsets
+	end         logEnd
 	tiers       remote.State
 	shares      share.State
 	firstStored int64 // the start of log, which a full disk can raise above tiers.Local
@@ -170,6 +173,7 @@ func (p *Partition) publish() {
 		p.openNow = open
 	}
 	p.tiers, p.firstStored = p.state.tiers, p.log.Start()
+	p.end = logEnd{End: p.log.End(), index: p.lastIndex}
 	start := p.tiers.Start
 	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch, Downloads: p.offsets.Downloads}
 	wake := now != p.offsets || thawed || redriven

@@ -157,12 +157,19 @@ func (q *Queue) take() []item {
 			break
 		}
 		n, bytes, steps := p.appender.nextItemLocked(room)
+		alone := hasLarge(p.appender.queue[:n])
+		if alone && len(items) > 0 {
+			break
+		}
 		for i := range n {
 			room -= len(p.appender.queue[i].command)
 		}
 		items = append(items, item{p: p, batches: q.popLocked(p, n, bytes), bytes: bytes})
 		q.taken += n
 		room -= bytes + itemOverhead + steps*markerStepLen
+		if alone {
+			break
+		}
 	}
 	q.spread = len(items) >= manyPartitions
 	q.waiting = slices.Delete(q.waiting, 0, len(items))

@@ -16,6 +16,8 @@
 //   - A new replica pauses before it takes the share that is left to producers (moves.go). A voter's transfer does not.
 //   - Segments, transfers, repairs, compaction and new log files stop at a floor. The embedded etcd's log files have 1
 //     MiB instead of 64 MB, so that one fits into it.
+//   - Blocks that segments share with the write-ahead log count once, because the free space is the file system's
+//     figure. A volume that is NearlyFull shares no more, so the promises are exact where they decide anything.
 //   - The write-ahead log keeps its own reserve, because pkg/replication works without a ledger. A node that has
 //     released it still takes part in elections, because a new consumer group needs leaders for __consumer_offsets.
 package diskspace
@@ -158,8 +160,9 @@ func (l *Ledger) createsFiles() bool {
 	return l.created.Load()
 }
 
-func (l *Ledger) nearlyFull() bool {
-	return l.Below[Full] > 0 && l.State().Available-near < l.Below[Full]
+// NearlyFull reports whether writers could fill the volume before the next regular measurement.
+func (l *Ledger) NearlyFull() bool {
+	return l != nil && l.Below[Full] > 0 && l.State().Available-near < l.Below[Full]
 }
 
 // Owe adds bytes that must be written to what is promised. A negative number settles an Owe or a Promise.
@@ -167,7 +170,7 @@ func (l *Ledger) Owe(bytes int64) {
 	if l == nil || bytes == 0 {
 		return
 	}
-	if l.promised.Add(bytes); l.nearlyFull() {
+	if l.promised.Add(bytes); l.NearlyFull() {
 		select {
 		case l.Due <- struct{}{}:
 		default:
@@ -221,7 +224,7 @@ func (l *Ledger) Spend(bytes int64, write func() error) (err error) {
 	if bytes <= smallWrite {
 		needed -= l.Floor / 2
 	}
-	if l.nearlyFull() {
+	if l.NearlyFull() {
 		if free, ok := l.free(); ok && free < needed {
 			err = fmt.Errorf("the last %d bytes are kept for votes, manifests and etcd: %w", free, syscall.ENOSPC)
 		}

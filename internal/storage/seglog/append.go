@@ -16,6 +16,11 @@ import (
 // Append touches no file. It waits only while the node's tail memory is full
 // of bytes that the Writer has not written yet.
 func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
+	return l.AppendFrom(nil, batch, baseOffset, leaderEpoch)
+}
+
+// AppendFrom is Append of a batch that the Writer may clone from origin, unless that is nil.
+func (l *Log) AppendFrom(origin Origin, batch []byte, baseOffset int64, leaderEpoch int32) error {
 	b := record.Batch(batch)
 	if err := b.CheckFrame(); err != nil {
 		return fmt.Errorf("append: %w", err)
@@ -43,6 +48,7 @@ func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
 	l.appending = true
 	a := appender{log: l, seg: seg, chunk: l.cur, crc: seg.crc}
 	pos := seg.bytes
+	seg.noteOriginLocked(origin, pos, int64(len(batch)))
 	l.mu.Unlock()
 
 	// The fields that differ from what was produced lie in the first 16 bytes.

@@ -61,6 +61,10 @@
 // memory. Direct writes cover whole pages only; what sticks out at either end
 // goes through the page cache, and every byte is written exactly once.
 //
+// A large batch may have an Origin in the write-ahead log. The Writer then clones the pages that
+// lie wholly within it, and writes the first and the last one (origin.go). The batch passes through
+// the tail all the same: readers find it there, and it is written from there if the clone fails.
+//
 // # Recovery
 //
 // Open takes the State of the last durable manifest and cuts the files to it:

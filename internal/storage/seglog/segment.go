@@ -33,6 +33,8 @@ type segment struct {
 	named   bool     // its name is durable
 	loose   bool     // its file was closed with bytes that are not; guarded by Log.syncMu
 
+	shared []sharedPages // that are not in the file yet, in order; a copy of the slice may be read without the lock
+
 	ahead SegmentInfo // what its file holds, durably, by Pin.StageEnd
 
 	uncached atomic.Bool  // its last large write went around the page cache

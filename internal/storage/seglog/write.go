@@ -26,6 +26,23 @@ type writeJob struct {
 	from, to int64
 	bufs     [][]byte
 	chunks   []*chunk
+	shared   []sharedPages // may reach beyond the job
+}
+
+// part returns the job's bytes at the file positions [from, to).
+func (j *writeJob) part(from, to int64) (bufs [][]byte) {
+	if from == j.from && to == j.to {
+		return j.bufs
+	}
+	pos := j.from
+	for _, buf := range j.bufs {
+		end := pos + int64(len(buf))
+		if pos < to && from < end {
+			bufs = append(bufs, buf[max(from, pos)-pos:min(to, end)-pos])
+		}
+		pos = end
+	}
+	return bufs
 }
 
 // flush writes full chunks and sealed segments or, if all, everything placed
@@ -112,6 +129,7 @@ func (l *Log) nextJobLocked(all bool, last *segment, goal int64) bool {
 			j.to = c.end
 		}
 		if j.to > j.from {
+			j.shared = s.shared
 			return true
 		}
 		if s == last {
@@ -125,6 +143,8 @@ func (l *Log) nextJobLocked(all bool, last *segment, goal int64) bool {
 func (l *Log) wroteLocked() {
 	j := &l.job
 	j.seg.written = j.to
+	j.seg.forgetOriginsLocked()
+	j.shared = nil
 	for _, c := range j.chunks {
 		if c.end <= j.to && (c.full() || j.seg.sealed) {
 			l.w.tails.retire(c)
@@ -189,11 +209,9 @@ func (l *Log) finishSealed() error {
 	}
 }
 
-// write puts a job's bytes into its file, around the page cache where that is
-// possible and pays. Every byte is written once.
+// write puts a job's bytes into its file. Every byte is written or cloned once.
 func (l *Log) write(j *writeJob) error {
 	s := j.seg
-	l.cost.Add(max(j.to-j.from, iosched.OpBytes))
 	if s.written == 0 {
 		l.cost.Add(createOps * iosched.OpBytes)
 	}
@@ -202,11 +220,21 @@ func (l *Log) write(j *writeJob) error {
 			return err
 		}
 	}
-	if j.to-j.from < directMin || !s.openDirect() {
-		return writeAll(s, j.bufs, j.from)
+	return l.cloneAndWrite(j)
+}
+
+// writeRange writes the part [from, to) of a job, around the page cache where that is possible and pays.
+func (l *Log) writeRange(j *writeJob, from, to int64) error {
+	if from == to {
+		return nil
 	}
-	pos := j.from
-	for _, buf := range j.bufs {
+	s, bufs := j.seg, j.part(from, to)
+	l.cost.Add(max(to-from, iosched.OpBytes))
+	if to-from < directMin || !s.openDirect() {
+		return writeAll(s, bufs, from)
+	}
+	pos := from
+	for _, buf := range bufs {
 		if err := l.writeDirect(s, buf, pos); err != nil {
 			return err
 		}
@@ -224,8 +252,7 @@ func writeAll(s *segment, bufs [][]byte, pos int64) error {
 // cache. Memory is aligned as the file is: see chunk.off.
 func (l *Log) writeDirect(s *segment, buf []byte, pos int64) error {
 	end := pos + int64(len(buf))
-	from := (pos + pageSize - 1) &^ (pageSize - 1)
-	to := end &^ (pageSize - 1)
+	from, to := pageAbove(pos), pageBelow(end)
 	if to-from < directMin || !s.openDirect() {
 		return writeAll(s, [][]byte{buf}, pos)
 	}

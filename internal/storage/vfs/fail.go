@@ -24,7 +24,7 @@ const (
 	OpLock        Op = "lock"
 	OpFree        Op = "free"
 	OpRead        Op = "read"
-	OpWrite       Op = "write" // WriteAt and WriteVAt
+	OpWrite       Op = "write" // WriteAt, WriteVAt and CloneRange
 	OpSync        Op = "sync"
 	OpTruncate    Op = "truncate"
 	OpPreallocate Op = "preallocate"

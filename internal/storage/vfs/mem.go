@@ -49,6 +49,10 @@ type Mem struct {
 	inodes   int64 // 0: unlimited
 	used     int64 // lengths of all linked or open files
 	locks    map[string]bool
+
+	clones        []memClone // some may be gone
+	smallestClone int64
+	cloned        int64
 }
 
 // NewMem returns an empty file system.
@@ -87,11 +91,11 @@ func (m *Mem) SetCapacity(bytes int64) {
 	m.capacity = bytes
 }
 
-// Used is the sum of all file lengths.
+// Used is the sum of all file lengths. A range that two files share counts once.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.used
+	return m.takenLocked()
 }
 
 // Crash loses power and comes up again: un-synced changes are lost, wholly when
@@ -108,7 +112,9 @@ func (m *Mem) Crash(r *rand.Rand) {
 		survive = []float64{0, 0.1, 0.5, 0.9, 1}[r.IntN(5)]
 	}
 	m.root.crash(r, survive)
-	m.used = m.root.countLinks(map[*memInode]bool{})
+	left := make(map[*memInode]bool)
+	m.used = m.root.countLinks(left)
+	m.keepClonesLocked(left)
 }
 
 // Image returns what a power loss now would leave, as Crash does, on a disk of its own.
@@ -117,7 +123,9 @@ func (m *Mem) Crash(r *rand.Rand) {
 func (m *Mem) Image(r *rand.Rand) *Mem {
 	m.mu.Lock()
 	image := NewMem()
-	image.root = copyNode(m.root, make(map[memNode]memNode)).(*memDir)
+	copies := make(map[memNode]memNode)
+	image.root = copyNode(m.root, copies).(*memDir)
+	image.clones = copyClones(m.clones, copies)
 	m.mu.Unlock()
 	image.Crash(r)
 	return image
@@ -144,7 +152,7 @@ func (m *Mem) Refused() int64 {
 }
 
 func (m *Mem) growLocked(by int64) error {
-	if by > 0 && m.capacity > 0 && m.used+by > m.capacity {
+	if by > 0 && m.capacity > 0 && m.takenLocked()+by > m.capacity {
 		m.refused++
 		return syscall.ENOSPC
 	}
@@ -394,7 +402,7 @@ func (m *Mem) Free(string) (uint64, error) {
 	if m.capacity == 0 {
 		return 1 << 40, nil
 	}
-	return uint64(max(0, m.capacity-m.used)), nil
+	return uint64(max(0, m.capacity-m.takenLocked())), nil
 }
 
 type memLock struct {

@@ -74,6 +74,9 @@ func (f *memFile) WriteVAt(bufs [][]byte, off int64) (int64, error) {
 		length += int64(len(b))
 	}
 	n := f.inode
+	if err := f.m.unshareLocked(n, off, off+length); err != nil {
+		return 0, &fs.PathError{Op: "write", Path: f.name, Err: err}
+	}
 	if grow := off + length - n.size(); grow > 0 {
 		if err := f.m.growLocked(grow); err != nil {
 			return 0, &fs.PathError{Op: "write", Path: f.name, Err: err}

@@ -21,6 +21,10 @@ type committer struct {
 	hurried bool   // the last batch that was chosen had only what can't wait
 	pass    uint64 // counts the walks through the queue (take.go)
 
+	policy    clonePolicy
+	usage     fileUsage // of the current file
+	fileBegan time.Time
+
 	idle    *time.Timer // fires sealAfter after the last batch
 	sealDue bool        // guarded by Log.mu
 
@@ -218,6 +222,7 @@ func (c *committer) flush() error {
 	}
 	l, f := c.log, c.file
 	base := f.end
+	c.pad()
 	end, err := c.write(base)
 	if err == nil {
 		l.setPosition(f.seq, end)
@@ -247,24 +252,32 @@ func (c *committer) flush() error {
 // write puts the batch on the disk.
 func (c *committer) write(base int64) (end int64, err error) {
 	l, f := c.log, c.file
-	at, body := base+batchHead, uint32(0)
+	at := base + batchHead
+	h := batchHeader{durable: c.durable}
 	c.bufs = append(c.bufs[:0], c.head[:])
+	add := func(head, data, ext []byte) {
+		le.PutUint32(head, c.sum.sum(f.life, at, head[4:]))
+		h.body = crc32.Update(h.body, castagnoli, head[:4])
+		h.count++
+		c.bufs = append(c.bufs, head)
+		if len(data) > 0 {
+			c.bufs = append(c.bufs, data)
+		}
+		if len(ext) > 0 {
+			c.bufs = append(c.bufs, ext)
+		}
+		at += frameHead + int64(len(data)+len(ext))
+	}
 	for _, r := range c.batch {
 		for i, p := range r.parts {
-			head := r.headers[i*frameHead : (i+1)*frameHead]
-			le.PutUint32(head, c.sum.sum(f.life, at, head[4:]))
-			body = crc32.Update(body, castagnoli, head[:4])
-			c.bufs = append(c.bufs, head)
-			if len(p.data) > 0 {
-				c.bufs = append(c.bufs, p.data)
+			if p.padding > 0 {
+				head, zeros := c.paddingFrame(r.group.id, p.padding)
+				add(head, zeros, nil)
 			}
-			if len(p.ext) > 0 {
-				c.bufs = append(c.bufs, p.ext)
-			}
-			at += frameHead + int64(len(p.data)+len(p.ext))
+			add(r.headers[i*frameHead:(i+1)*frameHead], p.data, p.ext)
 		}
 	}
-	h := batchHeader{length: uint32(at - base), count: uint32(c.count), body: body, durable: c.durable}
+	h.length = uint32(at - base)
 	h.encode(c.head[:], &c.sum, f.life, base)
 	if pad := min(-at&(pageSize-1), f.size-at); pad > 0 {
 		c.bufs = append(c.bufs, c.zeros[:pad])
@@ -288,6 +301,7 @@ func (c *committer) write(base int64) (end int64, err error) {
 	l.metrics.fsyncs.Inc()
 	l.metrics.bytes.Add(float64(at - base))
 	l.metrics.batchEntries.Observe(float64(c.count))
+	c.noteUsage(started.Sub(began))
 	return at, nil
 }
 
@@ -316,6 +330,7 @@ func (l *Log) applyLocked(r *request, seq uint64, off int64) (next int64) {
 		l.unpinLocked(u)
 	}
 	for i, part := range r.parts {
+		off += part.padding
 		p := place{seq: seq, off: uint32(off), size: uint32(frameHead + len(part.data) + len(part.ext))}
 		off += int64(p.size)
 		switch r.op {
@@ -432,6 +447,7 @@ func (c *committer) advance(r *request) error {
 	f.end = dataOffset
 	l.files = append(l.files, f)
 	l.mu.Unlock()
+	c.decideCloning() // before the preparer makes the next file
 
 	if reserve != nil {
 		l.opts.Logger.Warn("disk is full: the write-ahead log continues in its reserve", "file", f.path)

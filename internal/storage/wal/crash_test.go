@@ -47,6 +47,7 @@ type model struct {
 	possible []state
 	term     uint64
 	heavy    bool   // writes large entries
+	padded   bool   // writes only commands, which can be aligned
 	idle     bool   // writes little
 	ahead    uint64 // appends that returned before they were durable
 }
@@ -57,6 +58,9 @@ func (m *model) now() state { return m.possible[len(m.possible)-1].clone() }
 func (m *model) step(r *rand.Rand, l *Log) error {
 	g := l.Group(m.id)
 	s := m.now()
+	g.SetPlacer(func(e *raft.Log, _ []raft.Log) Placement {
+		return Placement{Offset: int64(e.Index) * 999, Largest: len(e.Data)}
+	})
 	durable := true
 	var err error
 	try := func(next state, do func() error) {
@@ -78,6 +82,11 @@ func (m *model) step(r *rand.Rand, l *Log) error {
 			size = r.IntN(3900) // a call fits one file: it is atomic then
 		}
 		logs := entries(next, next+r.Uint64N(4), m.term, size)
+		if m.padded {
+			for _, e := range logs {
+				e.Type = raft.LogCommand
+			}
+		}
 		if len(s.logs) == 0 {
 			s.first = next
 		}
@@ -246,6 +255,9 @@ func crashCase(seed uint64) (files, copied, ahead uint64, err error) {
 	if err := errors.Join(m.MkdirAll("/data"), m.SyncDir("/")); err != nil {
 		return 0, 0, 0, err
 	}
+	if seed%4 >= 2 { // entries count as large, so they get padding, and files are not filled with zeros
+		m.SetSmallestClone(1)
+	}
 	var models []*model
 	defer func() {
 		for _, md := range models {
@@ -253,7 +265,7 @@ func crashCase(seed uint64) (files, copied, ahead uint64, err error) {
 		}
 	}()
 	for i := range 1 + r.IntN(6) {
-		models = append(models, &model{id: uint64(i + 1), term: 1, heavy: r.IntN(4) == 0, idle: r.IntN(3) == 0,
+		models = append(models, &model{id: uint64(i + 1), term: 1, heavy: r.IntN(4) == 0, idle: r.IntN(3) == 0, padded: seed%4 >= 2,
 			possible: []state{{stable: map[string]string{}}}})
 	}
 	for round := range 6 {

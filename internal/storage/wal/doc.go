@@ -16,6 +16,7 @@
 //	prepare.go  the preparer: the next file, the reserve, recycling
 //	forward.go  copying live frames out of the oldest file
 //	enospc.go  writes that wait for room
+//	clone*.go   sharing the blocks of large entries with segments
 //	tail.go     recent entries in memory
 //	inspect.go  reading a log offline
 //

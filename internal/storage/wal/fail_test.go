@@ -367,7 +367,7 @@ func TestClose(t *testing.T) {
 		})
 	}
 	must(t, g.StoreLog(entry(1, 1, 10)))
-	if metrics, err := reg.Gather(); err != nil || len(metrics) != 9 {
+	if metrics, err := reg.Gather(); err != nil || len(metrics) != 10 {
 		t.Fatalf("%d metrics, %v", len(metrics), err)
 	}
 	must(t, l.Close())

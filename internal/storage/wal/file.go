@@ -23,6 +23,7 @@ type logFile struct {
 	readers   int
 	records   uint64 // the lowest round of the records among its frames; 0 if there are none
 	stale     stale
+	shared    bool // other files share some of its blocks: overwriting those takes space, and deleting them frees none
 }
 
 func (l *Log) fileLocked(seq uint64) *logFile {

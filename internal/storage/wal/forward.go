@@ -94,7 +94,7 @@ func (l *Log) gather(room, credit int64) *request {
 		live += f.liveBytes
 	}
 	switch {
-	case l.noSpace != nil && l.next == nil && oldest.liveBytes > l.copyableLocked():
+	case l.noSpace != nil && l.next == nil && oldest.liveBytes > l.copyableLocked(oldest):
 		return nil
 	case l.purgeCopiesLocked(oldest):
 		rate = math.MaxInt64 // it takes no credit
@@ -148,9 +148,13 @@ func (l *Log) rateLocked(live, credit int64) int64 {
 }
 
 // copyableLocked is how much may be live in a file that is copied on a full disk: the
-// copy has to let go of the file, which makes room, and to leave some for votes.
-func (l *Log) copyableLocked() int64 {
+// copy has to let go of the file, which makes room, and to leave some for votes. A shared
+// file may make no room, so its copy takes only a part of what votes can spare.
+func (l *Log) copyableLocked(oldest *logFile) int64 {
 	f := l.files[len(l.files)-1]
+	if oldest.shared {
+		return (f.size - f.end - l.voteRoomLocked()/2) / 2
+	}
 	return max(l.voteRoomLocked()/2, f.size-f.end-l.voteRoomLocked())
 }
 

@@ -51,6 +51,7 @@ type Group struct {
 	undurable atomic.Uint64
 	settled   sync.Cond // ahead got smaller, or never will
 	pass      bool      // a truncation went through: the next append may use the reserve
+	placer    Placer    // may be nil
 
 	// No entry after lastRecord is a record, and none after lastOld is an old one (age.go).
 	lastRecord, lastOld uint64
@@ -272,6 +273,7 @@ func (g *Group) appendOf(o op, logs []*raft.Log) *request {
 		}, log.Data, log.Extensions)
 	}
 	r.logs = append(r.logs, logs...)
+	g.place(r)
 	return r
 }
 

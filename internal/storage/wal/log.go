@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // Log is a node's write-ahead log. It is safe for concurrent use.
@@ -21,6 +23,7 @@ type Log struct {
 	failOnce  sync.Once
 	failed    atomic.Bool
 	position  atomic.Uint64 // see Position
+	cloning   cloning
 
 	mu     sync.Mutex
 	groups map[uint64]*Group
@@ -97,6 +100,8 @@ func Open(opts Options) (*Log, error) {
 	}
 	l.beginSizing()
 	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2, limit: batchLimit{bytes: firstBatch}}
+	c.fileBegan = time.Now()
+	l.cloning.smallest.Store(vfs.SmallestClone(unwrapped(c.file.file)))
 	l.setPosition(c.file.seq, c.file.end)
 	l.patient = true
 	l.wg.Add(2)

@@ -14,6 +14,7 @@ type metrics struct {
 
 	fsyncs       prometheus.Counter
 	bytes        prometheus.Counter
+	clonedBytes  prometheus.Counter
 	fsyncSeconds prometheus.Histogram
 	batchEntries prometheus.Histogram
 }
@@ -24,6 +25,8 @@ func newMetrics(l *Log) *metrics {
 			Name: "raftsman_wal_fsyncs_total", Help: "Batches made durable by an fdatasync of the write-ahead log."}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_wal_bytes_written_total", Help: "Bytes of batches written to the write-ahead log."}),
+		clonedBytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "raftsman_wal_bytes_cloned_total", Help: "Bytes that segments took from the write-ahead log by sharing its blocks, instead of a second write."}),
 		fsyncSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "raftsman_wal_fsync_seconds", Help: "Duration of an fdatasync of the write-ahead log.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2, 18)}),
@@ -32,7 +35,7 @@ func newMetrics(l *Log) *metrics {
 			Buckets: prometheus.ExponentialBuckets(1, 2, 12)}),
 	}
 	m.all = []prometheus.Collector{
-		m.fsyncs, m.bytes, m.fsyncSeconds, m.batchEntries,
+		m.fsyncs, m.bytes, m.clonedBytes, m.fsyncSeconds, m.batchEntries,
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "raftsman_wal_bytes_copied_total", Help: "Bytes of live frames copied forward within the write-ahead log, of those written."},
 			func() float64 { l.mu.Lock(); defer l.mu.Unlock(); return float64(l.copied) }),

@@ -97,7 +97,7 @@ func (l *Log) nextJob() func() error {
 }
 
 // release takes the number away from a file that nothing needs and keeps it as
-// a spare. The directory is synced before the bytes may change, and before the
+// a spare, unless it shares blocks. The directory is synced before the bytes may change, and before the
 // next file can go.
 func (l *Log) release(f *logFile) error {
 	if err := l.mustBegin(f.seq + 1); err != nil {
@@ -113,6 +113,7 @@ func (l *Log) release(f *logFile) error {
 	l.mu.Lock()
 	keep := f.size == l.opts.FileSize && len(l.spares) < l.mostSparesLocked() && l.sizeLocked() <= l.opts.SizeLimit-l.opts.FileSize
 	keep = keep || f.size == l.opts.FileSize && len(l.spares) == 0 && l.next == nil
+	keep = keep && !f.shared
 	l.releasing = nil
 	if keep {
 		s.stale = f.leftover()
@@ -159,10 +160,14 @@ func (l *Log) prepareNext(seq uint64) error {
 		l.spares = l.spares[:n-1]
 	}
 	l.handed += size
+	fill := vfs.File.Preallocate
+	if l.clonesLocked() { // it will be used once, so zeros would be the second write that cloning saves
+		fill = allocateUnwritten
+	}
 	l.mu.Unlock()
 	var err error
 	if s == nil {
-		if s, err = l.allocate(l.sparePath(), size); err != nil {
+		if s, err = l.allocate(l.sparePath(), size, fill); err != nil {
 			l.hand(-size)
 			return l.full(err)
 		}
@@ -204,7 +209,7 @@ func (l *Log) splitReserve(s *spare, seq uint64) (err error) {
 
 func (l *Log) prepareReserve() error {
 	l.hand(l.opts.reserveSize())
-	s, err := l.allocate(vfs.Join(l.opts.Dir, reserveName), l.opts.reserveSize())
+	s, err := l.allocate(vfs.Join(l.opts.Dir, reserveName), l.opts.reserveSize(), vfs.File.Preallocate)
 	if err != nil {
 		l.hand(-l.opts.reserveSize())
 		return l.full(err)
@@ -216,8 +221,10 @@ func (l *Log) prepareReserve() error {
 	return nil
 }
 
-// allocate makes a file whose blocks are all written.
-func (l *Log) allocate(path string, size int64) (*spare, error) {
+func allocateUnwritten(f vfs.File, size int64) error { return vfs.Allocate(unwrapped(f), size) }
+
+// allocate makes a file, and has fill give it all its blocks.
+func (l *Log) allocate(path string, size int64, fill func(vfs.File, int64) error) (*spare, error) {
 	needed := size
 	l.mu.Lock()
 	if l.reserveReleased && l.reserve == nil { // that space is for others
@@ -235,7 +242,7 @@ func (l *Log) allocate(path string, size int64) (*spare, error) {
 		return nil, err
 	}
 	s := &spare{file: f, path: path}
-	if err = l.opts.Spend(size, func() error { return f.Preallocate(size) }); err == nil {
+	if err = l.opts.Spend(size, func() error { return fill(f, size) }); err == nil {
 		err = f.Sync()
 	}
 	if err != nil {

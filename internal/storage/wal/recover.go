@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -81,6 +82,7 @@ func (l *Log) fitFiles() {
 func (l *Log) adopt(set []*source, last *source, torn *bad) error {
 	for i, s := range set {
 		f := &logFile{life: s.life, file: s.file, path: s.file.Name(), size: s.size, begun: s.begun, end: s.end}
+		f.shared = vfs.Shares(unwrapped(s.file), 0, s.size)
 		switch {
 		case s.begun:
 			l.files = append(l.files, f)
@@ -136,7 +138,10 @@ func (l *Log) settle(last *source) error {
 	// After a crash of the process alone, the last batch may be whole in the
 	// cache and not on the disk; so may a name. If its fsync has failed, Linux takes
 	// it for written, and syncs it only when it is written again.
-	if err := last.writeAgain(); err != nil {
+	// A batch that was cloned is durable, and writing it again takes space that a full disk lacks.
+	err := last.writeAgain()
+	cloned := errors.Is(err, syscall.ENOSPC) && vfs.Shares(unwrapped(last.file), last.newest, last.end)
+	if err != nil && !cloned {
 		return fmt.Errorf("write the end of %s again: %w", last.file.Name(), err)
 	}
 	if err := last.file.Sync(); err != nil {
@@ -179,7 +184,7 @@ func (l *Log) begin(set []*source) error {
 			return fail(err)
 		}
 	}
-	s, err := l.allocate(l.sparePath(), l.opts.FileSize)
+	s, err := l.allocate(l.sparePath(), l.opts.FileSize, vfs.File.Preallocate)
 	if err != nil {
 		return fail(err)
 	}
@@ -228,7 +233,7 @@ func (l *Log) openSpares(names []string) error {
 			l.reserve = s
 		case name == reserveName && size == l.opts.splitSize() && f.Preallocate(l.opts.reserveSize()) == nil: // a crash in splitReserve
 			l.reserve = s
-		case name != reserveName && size == l.opts.FileSize && len(l.spares) < maxSpares:
+		case name != reserveName && size == l.opts.FileSize && len(l.spares) < maxSpares && !vfs.Shares(unwrapped(f), 0, size):
 			l.spares = append(l.spares, s)
 		default:
 			if err := l.discard(s); err != nil {

@@ -39,7 +39,11 @@ type request struct {
 }
 
 // part is a frame's payload.
-type part struct{ data, ext []byte }
+type part struct {
+	data, ext []byte
+	placement Placement
+	padding   int64 // size of the frame that the committer puts before it, if any
+}
 
 // unpin is how much less of a file is live.
 type unpin struct {
@@ -96,7 +100,7 @@ func (r *request) add(h frameHeader, data, extensions []byte) {
 	h.extensions = uint32(len(extensions))
 	h.payload = payloadSum(data, extensions)
 	r.headers = h.append(r.headers)
-	r.parts = append(r.parts, part{data, extensions})
+	r.parts = append(r.parts, part{data: data, ext: extensions})
 	r.size += frameHead + int64(h.length)
 }
 
