@@ -31,6 +31,8 @@ type Document struct {
 	acls    map[auth.ACL]int // with the line
 	quotas  map[auth.Entity]quota
 	open    map[string]int // the entries of open-access, with their lines
+	// forced has the user names, ACLs and quota entities that a file adds although they seem to have no effect.
+	forced map[any]bool
 
 	warnings []Problem
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/client/userinput"
 	"github.com/raftsman/raftsman/internal/model/config"
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -88,27 +87,18 @@ func (s *state) dropRefused(of string, set settings, find func(string) (*config.
 	})
 }
 
-// dropRefusedAccess removes what Parse would refuse. A Kafka's export is for another cluster, so it also loses
-// what a plan would refuse to add. A valid deny always stays: its odd name may be a real one, so the operator decides.
+// dropRefusedAccess removes what Parse would refuse. What only seems to have no effect stays, and Format forces it:
+// an odd name may be a real one, and an allow of any operation can imply describe.
 func (s *state) dropRefusedAccess() {
-	checkACL := auth.ACL.Validate
-	checkEntity := auth.Entity.Validate
-	if s.brokerRetention != nil {
-		checkACL = userinput.CheckACL
-		checkEntity = func(e auth.Entity) error { return cmp.Or(e.Validate(), userinput.CheckEntity(e)) }
-	}
 	for a := range s.acls {
-		if a.Permission == auth.Deny && a.Validate() == nil {
-			continue
-		}
-		if err := checkACL(a); err != nil {
+		if err := a.Validate(); err != nil {
 			s.leaveOut("the ACL (%s): %v", a, err)
 			delete(s.acls, a)
 		}
 	}
 	for entity, q := range s.quotas {
 		for name, rate := range q.limits {
-			if err := cmp.Or(checkEntity(entity), auth.Limits{name: rate}.Validate(entity)); err != nil {
+			if err := cmp.Or(entity.Validate(), auth.Limits{name: rate}.Validate(entity)); err != nil {
 				s.leaveOut("the quota %s of %s: %v", name, entity.Path(), err)
 				delete(q.limits, name)
 			}

@@ -24,7 +24,7 @@ func (d *Document) Format() ([]byte, error) {
 	}
 	putSection(top, "topics", d.topics, strings.Compare, formatTopic)
 	putSection(top, "groups", d.groups, strings.Compare, func(name string, g configured) *yaml.Node { return withSettings(named(name), g.config) })
-	putSection(top, "users", d.users, strings.Compare, func(name string, _ user) *yaml.Node { return named(userText(name)) })
+	putSection(top, "users", d.users, strings.Compare, formatUser)
 	putSection(top, "acls", operationsOf(d.acls), byPrincipal, formatACL)
 	putSection(top, "quotas", d.quotas, byPath, formatQuota)
 	return textio.FormatYAML(top)
@@ -57,6 +57,18 @@ func withSettings(entry *yaml.Node, set settings) *yaml.Node {
 	return put(entry, "config", values)
 }
 
+func formatUser(name string, _ user) *yaml.Node {
+	return forceIf(userinput.CheckNewUser(name) != nil, named(userText(name)))
+}
+
+// forceIf marks an entry that a plan would otherwise refuse to add.
+func forceIf(refused bool, entry *yaml.Node) *yaml.Node {
+	if refused {
+		put(entry, forceKey, value("true"))
+	}
+	return entry
+}
+
 // operationsOf joins the ACLs that differ only in their operations.
 func operationsOf(acls map[auth.ACL]int) map[auth.ACL][]auth.Operation {
 	if acls == nil {
@@ -85,14 +97,18 @@ func formatACL(a auth.ACL, operations []auth.Operation) *yaml.Node {
 		put(entry, "host", text(a.Host))
 	}
 	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	var refused bool
 	for _, op := range slices.Sorted(slices.Values(operations)) {
 		list.Content = append(list.Content, text(op.String()))
+		a.Operation = op
+		refused = refused || userinput.CheckACL(a) != nil
 	}
-	return put(entry, "operation", list)
+	return forceIf(refused, put(entry, "operation", list))
 }
 
 func formatQuota(e auth.Entity, q quota) *yaml.Node {
 	entry := object()
+	refused := userinput.CheckEntity(e) != nil
 	e.User.Name = userText(e.User.Name)
 	for _, part := range e.Parts() {
 		if part.Present {
@@ -102,7 +118,7 @@ func formatQuota(e auth.Entity, q quota) *yaml.Node {
 	for _, name := range slices.Sorted(maps.Keys(q.limits)) {
 		put(entry, quotaKey(name), value(rateText(name, q.limits[name])))
 	}
-	return entry
+	return forceIf(refused, entry)
 }
 
 func rateText(name string, rate float64) string {

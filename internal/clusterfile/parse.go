@@ -29,6 +29,7 @@ type parser struct {
 	passwords Passwords
 	warnings  Problems
 	seen      map[[2]string]int // the line of each section's entries
+	forced    map[any]bool      // see Document
 }
 
 // Parse reads a file, and checks all that can be checked without a cluster. Several YAML documents are joined
@@ -41,7 +42,7 @@ func Parse(data []byte, passwords Passwords) (*Document, error) {
 	if len(tops) == 0 {
 		return nil, errors.New("it is empty; raftsman apply --help has an example")
 	}
-	p := &parser{passwords: passwords, seen: map[[2]string]int{}}
+	p := &parser{passwords: passwords, seen: map[[2]string]int{}, forced: map[any]bool{}}
 	parts := map[string][]field{} // of each section
 	for _, top := range tops {
 		if err := top.Decode(new(any)); err != nil { // repeated keys, and aliases without an end
@@ -66,6 +67,7 @@ func Parse(data []byte, passwords Passwords) (*Document, error) {
 			p.warnIfBlank(parts[key][0], "[]")
 		}
 	}
+	d.forced = p.forced
 	d.warnings = p.warnings
 	return d, p.err()
 }

@@ -9,8 +9,17 @@ import (
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
 
+// forceKey marks an entry that is applied although it seems to have no effect.
+const forceKey = "force"
+
+func (p *parser) force(entry any, forced bool) {
+	if forced {
+		p.forced[entry] = true
+	}
+}
+
 func (p *parser) user(into map[string]user, entry field) {
-	f := p.object(entry, "name", "password-file", "password-env")
+	f := p.object(entry, "name", "password-file", "password-env", forceKey)
 	name := p.name(entry, f["name"])
 	if name != "" {
 		name = userinput.UserName(name)
@@ -29,6 +38,7 @@ func (p *parser) user(into map[string]user, entry field) {
 		u.password, err = read(where)
 		p.check(source, err)
 	}
+	p.force(name, p.flag(f[forceKey]))
 	into[name] = u
 }
 
@@ -38,7 +48,8 @@ const maxACLs = 1_000_000
 // acl adds one for each principal, resource, operation and host, as raftsman acl create does.
 func (p *parser) acl(into map[auth.ACL]int, entry field) {
 	earlier := len(p.Problems)
-	f := p.object(entry, "allow", "deny", "topic", "group", "transactional-id", "cluster", "prefixed", "operation", "host", "delegation-token", "user")
+	f := p.object(entry, "allow", "deny", "topic", "group", "transactional-id", "cluster", "prefixed", "operation", "host", "delegation-token", "user", forceKey)
+	forced := p.flag(f[forceKey])
 	permission := auth.Allow
 	if f["allow"].absent() {
 		permission = auth.Deny
@@ -64,6 +75,7 @@ func (p *parser) acl(into map[auth.ACL]int, entry field) {
 				if !p.check(entry, a.Validate()) {
 					return
 				}
+				p.force(a, forced)
 				into[a] = entry.line
 			}
 		}
@@ -114,7 +126,7 @@ func (p *parser) quota(into map[auth.Entity]quota, entry field) {
 	for _, name := range quotaNames {
 		keys = append(keys, quotaKey(name))
 	}
-	f := p.object(entry, keys...)
+	f := p.object(entry, append(keys, forceKey)...)
 	entity, err := userinput.Entity(p.text(f["user"]), p.text(f["client-id"]), p.text(f["ip"]))
 	p.check(entry, err)
 	p.once(entry, entity.Path(), "")
@@ -127,5 +139,6 @@ func (p *parser) quota(into map[auth.Entity]quota, entry field) {
 			}
 		}
 	}
+	p.force(entity, p.flag(f[forceKey]))
 	into[entity] = quota{entry.line, limits}
 }

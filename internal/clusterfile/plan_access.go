@@ -48,7 +48,7 @@ func (p *planner) planUsers() {
 		s := step[credential]{Change{Kind: "user", Name: name}, want.line, credential{name, want.password}}
 		_, exists := p.have.users[name]
 		if listed {
-			p.objectTo(want.line, userinput.CheckNewUser(name), exists)
+			p.objectTo(want.line, userinput.CheckNewUser(name), exists || p.want.forced[name])
 		}
 		switch {
 		case !listed && p.prunes(name) && !p.protected(name):
@@ -107,15 +107,15 @@ func (p *planner) checkACL(a auth.ACL, line int, exists bool) {
 	if err == nil && userinput.ForGroup(a) && !readsGroups {
 		err = userinput.ErrGroupsIgnored
 	}
-	p.objectTo(line, err, exists)
+	p.objectTo(line, err, exists || p.want.forced[a])
 }
 
-// objectTo refuses an entry that would have no effect, as the commands do. It only warns of one that the
-// cluster has already, because Kafka's tools create them and an export has them.
-func (p *planner) objectTo(line int, err error, exists bool) {
+// objectTo refuses an entry that would have no effect, as the commands do. It only warns of one that is
+// tolerated: the file forces it, or the cluster has it already.
+func (p *planner) objectTo(line int, err error, tolerated bool) {
 	switch {
 	case err == nil:
-	case exists:
+	case tolerated:
 		p.Warnings.addf(line, "%w", err)
 	default:
 		p.refused.addf(line, "%w", err)
@@ -126,7 +126,7 @@ func (p *planner) planQuota(entity auth.Entity) {
 	want, listed := p.want.quotas[entity]
 	from, to := p.have.quotas[entity].limits, want.limits
 	if len(to) > 0 {
-		p.objectTo(want.line, userinput.CheckEntity(entity), maps.Equal(from, to))
+		p.objectTo(want.line, userinput.CheckEntity(entity), maps.Equal(from, to) || p.want.forced[entity])
 	}
 	if !listed && !p.prunesQuota(entity) || maps.Equal(from, to) {
 		return

@@ -171,7 +171,7 @@ func TestEntriesWithoutEffectAreRefusedUnlessTheyExist(t *testing.T) {
 	}
 	f("acls: [{deny: 'User: a', topic: t, operation: read}]", "remove the space")
 	f("acls: [{deny: 'User:a, User:b', topic: t, operation: read}]", "several principals")
-	f("acls: [{deny: 'User:CN=a, O=b', topic: t, operation: read}]", "")
+	f("acls: [{deny: 'User:CN=a,O=b', topic: t, operation: read}]", "")
 	f("acls: [{deny: 'user:a', topic: t, operation: read}]", "User:NAME")
 	f("acls: [{deny: 'User:a', topic: 't*', operation: read}]", "prefixed: true")
 	f("acls: [{deny: 'User:a', topic: t, operation: read, host: vm1}]", "IP address")

@@ -53,14 +53,14 @@ func checkPrincipal(principal string) error {
 	case kind+":" == auth.UserPrefix:
 		return checkUser(name, remedy)
 	}
-	return checkLiteral("group", name, remedy)
+	return checkIdentity("group", name, remedy)
 }
 
 func checkHost(host string) error {
 	if _, ok := auth.ParseHost(host); !ok && host != auth.Wildcard {
 		return fmt.Errorf("host %.100q: use an IP address, a CIDR range or *; host names are not resolved", host)
 	}
-	return nil
+	return checkAddress(host, "write * for all")
 }
 
 func checkOperation(a auth.ACL) error {
@@ -82,11 +82,9 @@ func checkResource(a auth.ACL) error {
 		return nil
 	}
 	const remedy = "it stands for all only as the whole name; for a prefix, leave it out and mark the name as a prefix (--prefixed, or prefixed: true)"
-	if err := checkLiteral(a.Type.String(), a.Name, remedy); err != nil {
-		return err
-	}
-	if a.Type == auth.TopicType && !topicName.MatchString(a.Name) {
+	isImpossible := a.Type == auth.TopicType && !topicName.MatchString(a.Name)
+	if isImpossible && !strings.Contains(a.Name, auth.Wildcard) {
 		return fmt.Errorf("topic %.100q: a name has only letters, digits, '.', '_' and '-'; give several topics separately", a.Name)
 	}
-	return nil
+	return checkName(a.Type.String(), a.Name, remedy)
 }

@@ -8,4 +8,6 @@
 //
 //   - The Kafka protocol does not use these checks, because it accepts what Kafka accepts. So a cluster
 //     may hold what they refuse, and callers check only what they add: the rest must stay removable.
+//   - A name that looks like a list or a pattern may be a real one. So a file for apply can force an entry, and an
+//     export does.
 package userinput

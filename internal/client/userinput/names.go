@@ -2,11 +2,10 @@ package userinput
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"strings"
-	"unicode"
 
 	"github.com/raftsman/raftsman/internal/security/auth"
 )
@@ -33,6 +32,9 @@ func CheckNewUser(name string) error {
 
 // Entity reads whom a quota is for. An empty text leaves its part out.
 func Entity(user, clientID, ip string) (auth.Entity, error) {
+	if user == auth.UserPrefix { // perhaps from a variable that is not set
+		return auth.Entity{}, fmt.Errorf("the user %q has no name", user)
+	}
 	entity := auth.Entity{User: selector(UserName(user)), ClientID: selector(clientID), IP: selector(ip)}
 	return entity, entity.Validate()
 }
@@ -50,8 +52,16 @@ func selector(name string) auth.Selector {
 // CheckEntity refuses an entity whose quotas would limit nobody.
 func CheckEntity(e auth.Entity) error {
 	const remedy = "name one, or write " + DefaultEntity + " for each without a quota of its own"
-	if err := cmp.Or(checkUser(e.User.Name, remedy), checkLiteral("client id", e.ClientID.Name, remedy)); err != nil {
+	if err := cmp.Or(checkUser(e.User.Name, remedy), checkName("client id", e.ClientID.Name, remedy), checkAddress(e.IP.Name, remedy)); err != nil {
 		return fmt.Errorf("the quota would have no effect: %w", err)
+	}
+	return nil
+}
+
+// checkAddress refuses 0.0.0.0 and ::, which elsewhere stand for all addresses.
+func checkAddress(address, wildcardRemedy string) error {
+	if ip, err := netip.ParseAddr(address); err == nil && ip.IsUnspecified() {
+		return fmt.Errorf("no client has the address %s: %s", address, wildcardRemedy)
 	}
 	return nil
 }
@@ -63,31 +73,8 @@ func checkUser(name, wildcardRemedy string) error {
 		return fmt.Errorf("the user name %.100q begins with a principal's type: the name is %.100q", name, strings.TrimSpace(rest))
 	case hasKind && strings.EqualFold(kind+":", auth.GroupPrefix):
 		return fmt.Errorf("%.100q is a group: name a user", name)
+	case strings.HasPrefix(name, "cn="), strings.Contains(name, ",cn="):
+		return nameError("user name", name, subjectRemedy)
 	}
-	if wildcardHost.MatchString(name) && strings.Count(name, auth.Wildcard) == 1 {
-		return checkLiteral("user name", strings.ReplaceAll(name, auth.Wildcard, "_"), wildcardRemedy)
-	}
-	return checkLiteral("user name", name, wildcardRemedy)
+	return checkIdentity("user name", name, wildcardRemedy)
 }
-
-// wildcardHost finds the subject of a wildcard certificate, such as CN=*.example.com. Its * is part of the user's name.
-var wildcardHost = regexp.MustCompile(`(?:^|CN=)\*\.[\w-]+\.\w`)
-
-// checkLiteral refuses a name that is compared byte for byte, and that looks like a pattern or like another name.
-func checkLiteral(what, name, wildcardRemedy string) error {
-	var cause error
-	switch {
-	case strings.TrimSpace(name) != name:
-		cause = errors.New("remove the space at its start or end")
-	case strings.ContainsFunc(name, isInvisible):
-		cause = errors.New("it has an invisible character or an unusual space: type it again")
-	case strings.Contains(name, auth.Wildcard):
-		cause = errors.New("* is no wildcard here: " + wildcardRemedy)
-	default:
-		return nil
-	}
-	return fmt.Errorf("%s %.100q: %w", what, name, cause)
-}
-
-// isInvisible allows the zero-width joiners, because some scripts need them.
-func isInvisible(r rune) bool { return !unicode.IsPrint(r) && !unicode.Is(unicode.Join_Control, r) }
