@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A number of milliseconds in this range is a time from 1973 to 2286. Others are years, times of day or seconds.
-const leastMillis, mostMillis = 1e11, 1e13
+// A number of milliseconds in this range is a time from 2001 to 2286. Others are seconds, or dates and times without separators.
+const leastMillis, mostMillis = 1e12, 1e13
 
 var (
 	errTime = errors.New("it must be a time such as 2026-11-21 08:00, 2026-11-21T08:00:00Z, -15m, -7d or milliseconds since 1970")
@@ -38,6 +38,9 @@ func CheckInstant(t time.Time) error {
 	return nil
 }
 
+// IsMillis reports whether a number is plausible as milliseconds since 1970.
+func IsMillis(n int64) bool { return n >= leastMillis && n < mostMillis }
+
 // FormatInstant writes a time with its zone's offset, in a form that ParseTime reads.
 func FormatInstant(t time.Time) string { return t.Format("2006-01-02 15:04:05.999 -07:00") }
 
@@ -47,8 +50,14 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	} else if ok {
 		return t, checkClockChange(text, t)
 	}
+	switch text {
+	case "0":
+		return time.UnixMilli(0), nil
+	case "-0", "+0":
+		return now, nil
+	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return time.UnixMilli(ms), checkMillis(ms)
+		return time.UnixMilli(ms), checkMillis(text, ms)
 	}
 	d, err := ParseDuration(text)
 	switch {
@@ -60,16 +69,16 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	return now.Add(d), nil
 }
 
-func checkMillis(ms int64) error {
+func checkMillis(text string, ms int64) error {
 	switch {
-	case ms == 0, ms >= leastMillis && ms < mostMillis:
+	case text[0] == '-', text[0] == '+':
+		return fmt.Errorf("a duration needs a unit, as in %sm or %[1]sh", text)
+	case IsMillis(ms):
 		return nil
-	case ms < 0:
-		return fmt.Errorf("a duration needs a unit, as in %dm or %[1]dh", ms)
-	case ms >= leastMillis/100 && ms < mostMillis/1000:
+	case ms >= leastMillis/1000 && ms < mostMillis/1000:
 		return fmt.Errorf("it looks like seconds since 1970: write milliseconds, %d000", ms)
 	}
-	return errors.New("a number counts milliseconds since 1970, and this one is not between 1973 and 2286: write a time such as 2026-11-21 17:30, or -15m")
+	return errors.New("a number counts milliseconds since 1970, and this one is not between 2001 and 2286: write a time such as 2026-11-21 17:30, or -15m")
 }
 
 // checkClockChange refuses a local time that the clocks of t's zone skip or repeat.

@@ -75,10 +75,19 @@ func TestParseTime(t *testing.T) {
 	for text, want := range map[string]string{
 		"2026-03-01T08:00:00Z": "2026-03-01 08:00:00", "2026-03-01 08:00": "2026-03-01 07:00:00", "2026-03-01": "2026-02-28 23:00:00",
 		"-7d": "2026-03-01 11:00:00", "-1 day": "2026-03-07 11:00:00", "1700000000000": "2023-11-14 22:13:20", "+1h": "2026-03-08 12:00:00",
+		"0": "1970-01-01 00:00:00", "-0": "2026-03-08 11:00:00", "+0": "2026-03-08 11:00:00",
 	} {
 		if got, err := ParseTime(text, now); err != nil || got.UTC().Format(time.DateTime) != want {
 			t.Errorf("%q: got %v, %v", text, got, err)
 		}
+	}
+}
+
+func TestParseDateReadsAFarYear(t *testing.T) {
+	const micros = 1799414450000123
+	got, _, ok := ParseDate(time.UnixMilli(micros).UTC().Format("2006-01-02T15:04:05.000Z07:00"), time.Local)
+	if !ok || got.UnixMilli() != micros {
+		t.Errorf("got %v, %t", got, ok)
 	}
 }
 
@@ -93,6 +102,10 @@ func TestParseTimeRefuses(t *testing.T) {
 		"5m":               "write -5m for the past",
 		"-5":               "as in -5m",
 		"1730":             "milliseconds since 1970",
+		"0000":             "milliseconds since 1970",
+		"202701050730":     "milliseconds since 1970",
+		"20270105073000":   "milliseconds since 1970",
+		"+1700000000000":   "needs a unit",
 		"1700000000":       "write milliseconds, 1700000000000",
 		"17:30":            "write 2026-03-08 17:30",
 		"2027-02-30":       "no day 2027-02-30",
