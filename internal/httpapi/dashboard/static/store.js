@@ -22,14 +22,14 @@ export const store = {
   connected: false,
   reason: "", // why not
   refused: false, // the node responds, but not to this viewer
-  heard: 0, // performance.now() of the last message
+  known: false, // a message has arrived
+  heard: 0, // performance.now() when the last one was made, which may be before the page was loaded
   clock: 0, // the node's clock in it
   within: 1000,
   seq: 0,
 
-  get known() { return this.heard > 0; },
   // age of everything here, in ms.
-  get age() { return this.heard ? performance.now() - this.heard : 0; },
+  get age() { return this.known ? performance.now() - this.heard : 0; },
   // now is the node's clock at this moment.
   get now() { return this.clock + this.age; },
   get live() { return this.connected && this.age < this.within + lateBy; },
@@ -100,6 +100,7 @@ function take(m) {
     if (changed) changed.add(key);
   }
   if (m.points) store.points = store.points.concat(m.points).filter((p) => p.t > m.now - 3600000);
+  store.known = true;
   store.heard = performance.now() - (m.age || 0);
   store.clock = m.now;
   store.within = m.within;
@@ -158,7 +159,7 @@ export function disconnect() {
   topics?.end();
   forgetFollowers();
   store.items.clear();
-  store.heard = 0;
+  store.known = false;
 }
 
 // explain asks why the node does not send events, and connects again.
