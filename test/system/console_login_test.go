@@ -151,6 +151,20 @@ func checkLogins(s *site, u user) {
 	u.does("(document.body.replaceChildren(), setTimeout(() => location.reload()))")
 	u.isLoggedOut()
 
+	// A logout ends no login that begins after it, and a wrong password begins none.
+	for _, password := range []string{viewerPassword, "wrong"} {
+		u.logsIn("reader", second, "")
+		u.opens("https://" + second + "/whoami") // a page that does not notice a logout
+		u.sees(pageText, "User:reader")
+		logOutAs(s.t, reader, second)
+		u.opens("https://reader:" + password + "@" + second + "/")
+		if password == viewerPassword {
+			u.sees(pageText, "Logged in as User:reader")
+		} else {
+			u.sees("location.protocol + "+pageText, "You are logged out", "invalid user name or password", chromiumRefusal)
+		}
+	}
+
 	u.logsIn("leaver", first, "")
 	s.admin("user", "delete", "leaver", "--yes")
 	u.sees(pageText, "User:leaver was deleted")

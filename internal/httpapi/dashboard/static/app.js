@@ -17,10 +17,10 @@ import { clients } from "./clients.js";
 import { mirror, mirrors } from "./mirrors.js";
 import { schemas, subject } from "./schemas.js";
 import { finishLogin, loginPage, logOut } from "./login.js";
-import { addressHasPassword, forgetPassword, loggedOutElsewhere, noteLogout, reloadWithoutPassword, resumeLogin } from "./password-login.js";
+import { addressHasPassword, beginLogin, forgetPassword, loggedOutElsewhere, noteLogout, reloadWithoutPassword, resumeLogin } from "./password-login.js";
 import { home, logins, root } from "./request.js";
 
-if (addressHasPassword()) await new Promise(reloadWithoutPassword); // this page goes no further
+if (addressHasPassword()) await beginLogin().finally(() => new Promise(reloadWithoutPassword)); // this page goes no further
 // A page that the browser has kept for Back may be that of a login that has ended.
 addEventListener("pageshow", (e) => e.persisted && session.can_log_out && reloadWithoutPassword());
 

@@ -20,9 +20,13 @@ function recall() {
 
 /** @param {Session | typeof loggedOut} login */
 function remember(login) {
+  const kept = login === loggedOut ? login : { principal: login.principal, logout: login.logout };
   // biome-ignore lint/suspicious/noDocumentCookie: the cookie has to be set before the page goes on
-  document.cookie = `${cookie}${encodeURIComponent(JSON.stringify(login))}; path=${root}; secure; samesite=lax`;
+  document.cookie = `${cookie}${encodeURIComponent(JSON.stringify(kept))}; path=${root}; secure; samesite=lax`;
 }
+
+/** Reports whether Back or Forward has led to this page. */
+const isRevisit = () => /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"))[0]?.type === "back_forward";
 
 /**
  * Reports whether the user has logged out elsewhere since this login began.
@@ -39,9 +43,8 @@ export function loggedOutElsewhere({ principal, logout }) {
  * @param {Session} session
  */
 export function resumeLogin(session) {
-  const [loading] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
-  if (loggedOutElsewhere(session) || (recall() === loggedOut && loading?.type === "back_forward")) return false;
-  remember({ principal: session.principal, logout: session.logout });
+  if (loggedOutElsewhere(session) || (recall() === loggedOut && isRevisit())) return false;
+  remember(session);
   return true;
 }
 
@@ -68,3 +71,13 @@ export const forgetPassword = () => new Promise((resolve, reject) => {
 export const reloadWithoutPassword = () => location.replace(location.origin + location.pathname + location.search);
 
 export const addressHasPassword = () => new URL(document.baseURI).password !== "";
+
+/** Begins a new login with the password in the address, so that an earlier logout at another node does not end it. */
+export async function beginLogin() {
+  if (isRevisit()) return;
+  const { username, password } = new URL(document.baseURI);
+  const bytes = `${username}:${password}`.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+  // The page itself proves nothing, because the browser may have sent an earlier password for it.
+  const response = await fetch(`${home}api/dashboard/session`, { credentials: "omit", headers: { Authorization: `Basic ${btoa(bytes)}` } });
+  if (response.ok) remember(await response.json());
+}
