@@ -40,7 +40,9 @@ func startInUse(t *testing.T, s *stage) {
 		"backup create {dir}/backups", "backup create {dir}/backups", "group reset billing --to 2 --execute",
 		"profile create kept -b kept:9092", "security certificate billing --dir {dir}/billing", "topic create invoices", "security rotate-ca",
 	)
-	producer, err := admin.Kafka(dial.TCP(time.Minute), kgo.SeedBrokers(admin.Brokers...), kgo.TransactionalID("invoicing"), kgo.TransactionTimeout(10*time.Minute))
+	// Its connections must outlast a slow run: without them, client disconnect has nothing to ask about.
+	producer, err := admin.Kafka(dial.TCP(time.Minute), kgo.SeedBrokers(admin.Brokers...), kgo.ConnIdleTimeout(15*time.Minute),
+		kgo.TransactionalID("invoicing"), kgo.TransactionTimeout(15*time.Minute))
 	expect.NoError(t, err)
 	t.Cleanup(producer.Close)
 	expect.NoError(t, producer.BeginTransaction())
