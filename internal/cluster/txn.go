@@ -120,7 +120,21 @@ func (s *Store) guarded() (*Meta, memory, error) {
 	return s.guard, s.memory, nil
 }
 
-func unavailable(err error) error { return fmt.Errorf("%w: %w", ErrUnavailable, err) }
+func unavailable(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = etcdTimeout{err}
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, err)
+}
+
+// etcdTimeout says what a missed deadline means.
+type etcdTimeout struct{ cause error }
+
+func (e etcdTimeout) Unwrap() error { return e.cause }
+
+func (etcdTimeout) Error() string {
+	return "etcd did not respond in time, and may still apply a change; check etcd and the network to it"
+}
 
 // swap changes one JSON value by compare-and-swap until it succeeds, ctx ends,
 // or next refuses. next gets the key's value, nil for none, and returns the

@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -31,7 +32,7 @@ func (c *Cluster) checkDeadLetterTopics(ctx context.Context, want *Document, hav
 			topic.Settings = settings{}
 			maps.Copy(topic.Settings, listed.config)
 		}
-		if err := topic.Check(); err != nil {
+		if err := cmp.Or(topic.Check(), clientutil.CheckLetterLoop(ctx, c.Client, group, &name)); err != nil {
 			refused.addf(g.line, "group %s: %w", group, err)
 		} else if note := topic.Unchecked(); note != "" {
 			plan.Warnings.addf(g.line, "%s", note)

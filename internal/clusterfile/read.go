@@ -22,7 +22,7 @@ import (
 type Cluster struct {
 	Node   kmsg.Requestor
 	NodeID int32
-	// Client reaches all brokers. Only Export uses it.
+	// Client reaches all brokers.
 	Client *kgo.Client
 	// Others are the other brokers, by their ids.
 	Others map[int32]kmsg.Requestor

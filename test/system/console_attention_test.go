@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/page"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
@@ -70,6 +71,21 @@ func TestConsoleAttention(t *testing.T) {
 	c.mustRun("topic", "alter", "orders", "--config", "retention.ms=50s", "--accept-loss")
 	b.press("1")
 	b.until("the warning", `document.querySelector("#attention")?.textContent.includes("records at risk")`, 2*time.Minute)
+	opensWithFirstMessage(b, "http://"+c.HTTP[old%3])
+}
+
+// opensWithFirstMessage gives a page only one message, which was made before the page was loaded. That is usual in a
+// large cluster, whose messages are seconds apart.
+func opensWithFirstMessage(b *browser, home string) {
+	devtools(b, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
+		window.EventSource = class extends EventSource {
+			set onmessage(take) {
+				const aged = (e) => JSON.stringify({...JSON.parse(e.data), age: 600000, within: 3600000});
+				this.addEventListener("message", (e) => take({data: aged(e)}), {once: true});
+			}
+		}`})
+	b.open(home + "/ui/topics")
+	b.sees("tbody", "orders")
 }
 
 func (c *cluster) mustRun(args ...string) {
@@ -115,7 +131,9 @@ func showsProtection(c *cluster, b *browser) {
 	b.sees("[data-fact=Protection]", "protected against deletion")
 	expect.That(eval[string](b, actions)).Is(c.t, "Produce,Add partitions,Protection")
 	c.mustRun("topic", "config", "set", "ledger", "deletion.protection.enable=false", "--accept-loss")
-	b.sees(".heading", "Delete topic")
+	b.sees(".heading", "Empty topic")
+	c.mustRun("topic", "config", "set", "ledger", "cleanup.policy=compact", "--accept-loss")
+	b.until("only the actions of a compacted topic", actions+` === "Produce,Add partitions,Protection,Delete topic"`, time.Minute)
 	b.press("3")
 	b.click("[data-key=__consumer_offsets] a")
 	b.sees("[data-fact=Protection]", "Internal")
@@ -148,7 +166,12 @@ func TestConsoleAtScale(t *testing.T) {
 	c.Client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("topic-1"))
 
 	b, home := startBrowser(t), "http://"+c.HTTP[0]
-	b.open(home + "/ui/")
+	eval[any](b, "0") // the browser has started
+	began := time.Now()
+	b.open(home + "/ui/topics")
+	b.sees("tbody", "topic-0")
+	t.Logf("/ui/topics opens in %v for the node's first viewer, with an empty cache", time.Since(began).Round(time.Millisecond))
+	b.press("1")
 	b.until("the stall", fmt.Sprintf(`document.querySelector("#attention tbody")?.textContent.startsWith(%q)`, stalled+"stalled"), 5*time.Minute)
 	b.until("all other verdicts", `!/unknown for [\d,]{3}/.test(document.querySelector("#attention").innerText)`, 5*time.Minute)
 	finds := map[string]string{"": stalled, "groups": stalled, "queues": "queue", "topics": "topic-0", "partitions": "topic-0"}

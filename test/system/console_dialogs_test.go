@@ -17,9 +17,11 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/security"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/base/dial"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // TestConsoleDialogs tries every dialog that the console's source declares. A new one is found by itself, or fails
@@ -34,6 +36,7 @@ func TestConsoleDialogs(t *testing.T) {
 	b.logIn(s.adminProfile().User, s.adminProfile().Password)
 
 	keepsChangesOfOthers(s, b, home)
+	changesTheListedQuota(s, b, home)
 	protectsTopic(s, b, home)
 	b.open(home + "/ui/access")
 	b.act("Create user", "user", "carol", "password", viewerPassword, "password_again", viewerPassword+"!")
@@ -104,6 +107,27 @@ func keepsChangesOfOthers(s *site, b *browser, home string) {
 	b.sees("dialog[open] .problem", "already set to 7000")
 	b.sees("tbody", "Fetched bytes/s: 6.8 KiB")
 	b.clean("409")
+}
+
+// changesTheListedQuota edits and deletes the quota of a user whose name is "User:bob". Only Kafka's tools store one.
+func changesTheListedQuota(s *site, b *browser, home string) {
+	admin := kadm.NewClient(s.adminClient())
+	for _, name := range []string{"bob", "User:bob"} {
+		_, err := admin.AlterClientQuotas(s.t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &name}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}, {Key: "consumer_byte_rate", Value: 200}},
+		}})
+		expect.NoError(s.t, err)
+	}
+	const odd, plain = "[data-key='user User:bob']", "[data-key='user bob']"
+	b.open(home + "/ui/quotas")
+	b.act("Edit the quota of user User:bob", "consumer_byte_rate", "")
+	b.until("its limit to go", fmt.Sprintf(`!document.querySelector(%q).textContent.includes("Fetched")`, odd), time.Minute)
+	b.act("Delete the quota of user User:bob")
+	b.until("its row to go", fmt.Sprintf(`!document.querySelector(%q)`, odd), time.Minute)
+	b.sees(plain, "Produced bytes/s: 100 BFetched bytes/s: 200 B")
+	s.admin("quota", "set", "--user", "bob", "--producer-byte-rate", "none", "--consumer-byte-rate", "none")
+	b.clean()
 }
 
 func protectsTopic(s *site, b *browser, home string) {

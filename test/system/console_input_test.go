@@ -178,6 +178,24 @@ func deletesKeyWhereItIs(s *site, b *browser, home string) {
 	b.confirm()
 	b.sees("dialog[open]", "No record has this key")
 	b.press(escape)
+
+	s.produceJSON("people", `{"key_base64":"AP8=","value":"x"}`)
+	b.fill("Produce", "key", "0x00ff", "key_form", "bytes", "headers", "sig= abc ")
+	b.click("dialog[open] [name=tombstone]")
+	b.confirm()
+	b.sees("dialog[open]", "Written")
+	const tombstone = `"key_base64":"AP8=","value":null,"headers":[{"key":"sig","value":" abc "}]`
+	if stored := s.admin("consume", "people", "--format", "json"); !strings.Contains(stored, tombstone) {
+		b.t.Errorf("no tombstone for the binary key, with its header as typed:\n%s", stored)
+	}
+
+	b.size(360, 900, "light")
+	b.open(home + "/ui/records?topic=people&from=start&header=" + wideName)
+	b.sees(".status", "has the header")
+	if over := eval[int](b, "document.documentElement.scrollWidth - document.documentElement.clientWidth"); over > 0 {
+		b.t.Errorf("a long name makes a search %d pixels too wide", over)
+	}
+	b.size(1280, 900, "light")
 	b.clean()
 }
 

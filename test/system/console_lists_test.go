@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,8 @@ import (
 
 // wideName is wider than a phone, and has no place to break. narrowName fits on one line of it.
 var wideName, narrowName = strings.Repeat("long_", 30), "eu-west.payments-ledger"
+
+var rawError = regexp.MustCompile(`deadline exceeded|i/o timeout|dial tcp|connection refused`)
 
 // TestConsoleLists checks every list of every page. It finds the pages by their links, so a new one is included.
 func TestConsoleLists(t *testing.T) {
@@ -57,6 +60,14 @@ func TestConsoleLists(t *testing.T) {
 	b.until("the groups to be unknown", `document.querySelector("main .table:is([data-state=unknown], [data-state=stale])")`, 2*time.Minute)
 	for address, before := range filled {
 		b.visit(address)
+		text := eval[string](b, `document.querySelector("main").innerText`)
+		isGroup := strings.HasPrefix(address, "/ui/group?")
+		if rawError.MatchString(text) || isGroup && !strings.Contains(text, "2 of 3 nodes are down") {
+			t.Errorf("without two of three nodes, %s does not name the cause:\n%s", address, text)
+		}
+		if strings.HasPrefix(address, "/ui/topic?") {
+			b.sees("[data-fact='Estimated size']", "–")
+		}
 		for _, now := range b.lists() {
 			hadRows := func(l listState) bool { return l.Caption == now.Caption && l.Rows > 0 }
 			if now.Rows == 0 && now.State == "whole" && slices.ContainsFunc(before, hadRows) {

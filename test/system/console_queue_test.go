@@ -55,6 +55,7 @@ func TestConsoleQueue(t *testing.T) {
 	b.sees("#letters [data-title=Value]", "<b>resize</b>")
 	b.sees("#letters [data-title=Job]", "jobs/0 at 1")
 	b.sees("[data-fact='Dead letters']", "1")
+	job := eval[string](b, `document.querySelector("#letters [data-title=Job] a").href`)
 	b.looks("queue")
 
 	b.click("[data-action=Redrive]")
@@ -84,4 +85,17 @@ func TestConsoleQueue(t *testing.T) {
 	b.run(chromedp.Click(chromedp.CSS("#letters > p > a")))
 	b.sees(".status", "1 match")
 	b.clean()
+
+	b.open(job)
+	b.sees(".records", "resize")
+	worker.Close()
+	b.open("http://" + c.HTTP[0] + "/ui/queue?name=q%2B1")
+	b.sees("[data-fact=State]", "Empty")
+	b.fill("Delete queue")
+	b.sees("dialog[open] .preview", "unfinished jobs")
+	run("", "topic delete jobs --yes")
+	c.create("jobs", 1)
+	run("other\nother\n", "produce jobs")
+	b.open(job)
+	b.sees(".gone", "another record now")
 }

@@ -164,7 +164,7 @@ func (b *browser) logIn(user, password string) {
 
 func (b *browser) sees(selector, text string) {
 	b.t.Helper()
-	b.until(text, fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text), 20*time.Second)
+	b.until(text, fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text), time.Minute)
 }
 
 // act is fill and then confirm.

@@ -117,6 +117,15 @@ func (k *KafkaFlags) Admin(cmd *cobra.Command, f func(ctx context.Context, adm *
 	return k.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error { return f(ctx, adm) })
 }
 
+// AwaitEtcd is for a client that changes settings, users, ACLs or quotas. Those requests carry no timeout, so the client
+// has to outwait the node, which can then say that etcd has failed.
+func AwaitEtcd() kgo.Opt { return kgo.RequestTimeoutOverhead(BrokerTimeout) }
+
+// Change is Admin with AwaitEtcd.
+func (k *KafkaFlags) Change(cmd *cobra.Command, f func(ctx context.Context, adm *kadm.Client) error) error {
+	return k.AdminWith(cmd, []kgo.Opt{AwaitEtcd()}, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) error { return f(ctx, adm) })
+}
+
 // AdminWith is admin with options, and with the client below the administrative one.
 func (k *KafkaFlags) AdminWith(cmd *cobra.Command, opts []kgo.Opt, f func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error) error {
 	defer output.Waiting(cmd, "the cluster")()

@@ -16,7 +16,9 @@ import (
 
 	"github.com/raftsman/raftsman/internal/base/exitcode"
 	"github.com/raftsman/raftsman/internal/base/suggest"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/client/clientutil"
 	"github.com/raftsman/raftsman/internal/client/losses"
 	"github.com/raftsman/raftsman/internal/model/config"
 )
@@ -46,7 +48,10 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 		if err := c.checkNames(slices.Sorted(maps.Keys(values))); err != nil {
 			return err
 		}
-		return c.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+		return c.kafka.AdminWith(cmd, []kgo.Opt{cmdutil.AwaitEtcd()}, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+			if err := clientutil.CheckLetterLoop(ctx, client, resource.Name, values[config.DeadLetterTopic]); err != nil {
+				return exitcode.Invalid(err)
+			}
 			if c.kind == kmsg.ConfigResourceTypeGroupConfig {
 				groups := groupsToSuggest(ctx, adm)
 				if meant := suggest.Misspelt(resource.Name, groups); meant != "" && !slices.Contains(groups, resource.Name) {
@@ -115,6 +120,9 @@ func parseAssignments(args []string) (map[string]*string, error) {
 		name, typed, ok := strings.Cut(arg, "=")
 		if name = strings.TrimSpace(name); !ok {
 			return nil, fmt.Errorf("%q: it must be NAME=VALUE", arg)
+		}
+		if _, repeated := values[name]; repeated {
+			return nil, fmt.Errorf("%s has two values: remove one", name)
 		}
 		if config.Unsets(name, typed) {
 			values[name] = nil

@@ -154,7 +154,7 @@ func planReset(ctx context.Context, adm *kadm.Client, g clientutil.Group, to cli
 		return nil, fmt.Errorf("get the offsets of group %q: %w", g.Name, err)
 	}
 	if len(chosen) == 0 {
-		offsets.At.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
+		chosen = clientutil.PartitionsOf(offsets.At)
 	}
 	if len(chosen) == 0 {
 		return nil, exitcode.Refusef("group %q has no offsets; name topics with --topic", g.Name)

@@ -55,6 +55,9 @@ func ParseTopicConfig(pairs []string) (map[string]*string, error) {
 		if err != nil {
 			return nil, exitcode.With(exitcode.Usage, fmt.Errorf("--config: %w", err))
 		}
+		if earlier := values[k]; earlier != nil && *earlier != v {
+			return nil, exitcode.Invalid(fmt.Errorf("--config: %s has two values: remove one", k))
+		}
 		values[k] = &v
 	}
 	return values, nil

@@ -103,7 +103,7 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 		if err := flags.parse(cmd.Name() == "create"); err != nil {
 			return exitcode.Invalid(err)
 		}
-		client, err := kafka.Connect(cmd, opts...)
+		client, err := kafka.Connect(cmd, append(opts, cmdutil.AwaitEtcd())...)
 		if err != nil {
 			return err
 		}

@@ -112,7 +112,7 @@ func newQuotaList() *cobra.Command {
 // showQuotas lists all quotas after a change.
 func showQuotas(cmd *cobra.Command, kafka *cmdutil.KafkaFlags, format output.Format, change func(context.Context, *kadm.Client) error) error {
 	var quotas []clientutil.Quota
-	if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
+	if err := kafka.Change(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
 		if err = change(ctx, adm); err == nil {
 			quotas, err = clientutil.ListQuotas(ctx, adm)
 		}

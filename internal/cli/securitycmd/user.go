@@ -82,7 +82,7 @@ func newSetPassword(verb, short string, exists bool) *cobra.Command {
 			if err = cmp.Or(checkName(name), err); err != nil {
 				return exitcode.Invalid(err)
 			}
-			err = kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+			err = kafka.Change(cmd, func(ctx context.Context, adm *kadm.Client) error {
 				if err := checkExistence(ctx, adm, name, exists); err != nil {
 					return err
 				}
@@ -198,7 +198,7 @@ func newUserDelete() *cobra.Command {
 			if err := confirm.Confirm(cmd, fmt.Sprintf("Delete user %q and end its connections?", name)); err != nil {
 				return err
 			}
-			if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return deleteUser(ctx, adm, name) }); err != nil {
+			if err := kafka.Change(cmd, func(ctx context.Context, adm *kadm.Client) error { return deleteUser(ctx, adm, name) }); err != nil {
 				return err
 			}
 			return output.Render(cmd, format, map[string]string{"deleted": name}, func(w io.Writer) { fmt.Fprintf(w, "deleted user %s\n", textio.Printable(name)) })

@@ -46,6 +46,13 @@ func PlanReset(committed kadm.OffsetResponses, limits Limits, to Where, chosen m
 	return resets, nil
 }
 
+// PartitionsOf chooses, for PlanReset, the partitions in which a group has an offset.
+func PartitionsOf(committed kadm.OffsetResponses) map[string][]int32 {
+	chosen := make(map[string][]int32)
+	committed.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
+	return chosen
+}
+
 // ResetEffect counts offsets. A share group's reset can have both effects, because its jobs finish out of order.
 type ResetEffect struct {
 	Repeats int64 `json:"repeats"` // that are done, and are delivered again

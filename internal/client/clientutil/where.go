@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/base/units"
+	"github.com/raftsman/raftsman/internal/model/config"
 )
 
 // Where is a place in each partition of a topic.
@@ -114,7 +115,7 @@ func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
 	case ToEarliest:
 		return *start, nil
 	case ToOffset:
-		return min(max(to.Offset, *start), *end), nil
+		return min(max(to.Offset, *start), *end), CheckOffset(to.Offset, *end)
 	case ToTail:
 		return max(*end-to.Offset, *start), nil
 	case ToTime:
@@ -127,6 +128,14 @@ func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
 		}
 	}
 	return *end, nil // latest, or no record is that late
+}
+
+// CheckOffset returns a config.Invalid for a time that was given as an offset. It would stand for the partition's end.
+func CheckOffset(offset, end int64) error {
+	if offset <= end || !units.IsMillis(offset) {
+		return nil
+	}
+	return config.Invalid(fmt.Sprintf("offset %d is beyond the end, and looks like milliseconds since 1970: give it as a time, in a command with @ before it", offset))
 }
 
 // Beyond says that no record of a partition is as late as the time yet.

@@ -51,6 +51,9 @@ func (c Change) Send(ctx context.Context, client kmsg.Requestor) (Verdict, error
 
 // checkDeadLetterTopic adds a note to the verdict if the client may not see all that matters.
 func (c Change) checkDeadLetterTopic(ctx context.Context, client kmsg.Requestor, verdict *Verdict) error {
+	if optIn, changed := c.Values[config.DeadLetterOptIn]; changed && (optIn == nil || !config.Bool(*optIn)) {
+		verdict.Notes = append(verdict.Notes, "a queue that sends its dead letters to topic "+c.Of.Name+" stops at its next failed job: first give it another topic")
+	}
 	name := c.Values[config.DeadLetterTopic]
 	if name == nil || strings.TrimSpace(*name) == "" {
 		return nil

@@ -160,9 +160,6 @@ func inEtcd[T any](do actionFunc[T]) actionFunc[T] {
 		if status, _ := statusOf(err); status != http.StatusServiceUnavailable {
 			return out, err
 		}
-		if strings.Contains(err.Error(), cluster.ErrUnavailable.Error()) { // a Kafka response has only the text
-			err = fmt.Errorf("etcd did not confirm the change: %w", err)
-		}
 		return out, cmp.Or(c.d.etcdError(), err)
 	}
 }

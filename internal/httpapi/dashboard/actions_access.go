@@ -37,7 +37,7 @@ func (d *Dashboard) access(w http.ResponseWriter, r *http.Request) {
 		all.ACLs = append(all.ACLs, acls...)
 		return err
 	})
-	respond(w, all, err)
+	d.respondRead(w, all, err)
 }
 
 type userRequest struct {

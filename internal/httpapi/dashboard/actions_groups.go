@@ -131,12 +131,7 @@ func planReset(ctx context.Context, c *call, in resetRequest, committed kadm.Off
 	case in.Partition != nil:
 		chosen[in.Topic] = []int32{*in.Partition}
 	case in.Topic == "":
-		clear(chosen)
-		for topic := range committed {
-			if c.d.opts.Gate.Permits(&c.caller, auth.Describe, auth.Topic(topic)) {
-				chosen[topic] = nil
-			}
-		}
+		chosen = visibleTopics(c.d.viewer(ctx), clientutil.PartitionsOf(committed))
 	}
 	if len(chosen) == 0 {
 		return nil, badRequest{errors.New("the group has no offsets that you may see: choose a topic")}

@@ -177,6 +177,14 @@ func alterGroup(ctx context.Context, c *call, in alterGroupRequest) (any, error)
 			}
 		}
 	}
+	if c.d.viewer(ctx).sees(auth.AlterConfigs, auth.Group(in.Group)) { // otherwise the node refuses the change
+		if _, err := c.d.kafka.admin(); err != nil { // it opens the client
+			return nil, err
+		}
+		if err := clientutil.CheckLetterLoop(ctx, c.d.kafka.client, in.Group, in.Config[config.DeadLetterTopic]); err != nil {
+			return nil, err
+		}
+	}
 	group := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: in.Group}
 	var out alterResponse
 	err := c.asViewer(func(_ *kadm.Client, client *kgo.Client) (err error) {

@@ -23,7 +23,7 @@ func (d *Dashboard) quotas(w http.ResponseWriter, r *http.Request) {
 		all, err = clientutil.ListQuotas(ctx, adm)
 		return err
 	})
-	respond(w, all, err)
+	d.respondRead(w, all, err)
 }
 
 type quotaRequest struct {

@@ -3,10 +3,12 @@ package dashboard
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -171,6 +173,7 @@ type produceRequest struct {
 	topicRef
 	Partition *int32      `json:"partition"` // null: by key
 	Key       *string     `json:"key"`
+	KeyHex    bool        `json:"key_hex"` // the key is bytes, such as 0x00ff
 	Value     *string     `json:"value"`
 	Headers   [][2]string `json:"headers"`
 
@@ -198,6 +201,25 @@ func bytesOf(text *string) []byte {
 	return []byte(*text)
 }
 
+// record returns the record before any schema has encoded it.
+func (in produceRequest) record() (*kgo.Record, error) {
+	r := &kgo.Record{Topic: in.Topic, Key: bytesOf(in.Key), Value: bytesOf(in.Value)}
+	if r.Key == nil && r.Value == nil {
+		return nil, errors.New("a tombstone needs a key, or it deletes nothing")
+	}
+	if in.KeyHex {
+		key, err := hex.DecodeString(strings.TrimPrefix(string(r.Key), "0x"))
+		if err != nil {
+			return nil, errors.New("write the key's bytes as pairs of hex digits, such as 0x00ff")
+		}
+		r.Key = key
+	}
+	for _, h := range in.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	}
+	return r, nil
+}
+
 func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	if err := c.authorize(auth.Write, auth.Topic(in.Topic)); err != nil {
 		return nil, err
@@ -206,9 +228,9 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &kgo.Record{Topic: in.Topic, Key: bytesOf(in.Key), Value: bytesOf(in.Value)}
-	for _, h := range in.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	r, err := in.record()
+	if err != nil {
+		return nil, badRequest{err}
 	}
 	choices := [2]*schemaChoice{schema.Key: in.KeySchema, schema.Value: in.ValueSchema}
 	for part, choice := range choices {
@@ -240,6 +262,9 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 		}
 	}
 	all, err := c.write(ctx, r, partitions)
+	if r.Key == nil && errors.Is(err, kerr.InvalidRecord) {
+		return nil, badRequest{fmt.Errorf("topic %q is compacted, so each record needs a key", in.Topic)}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (d *Dashboard) listGroups(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	list, err := d.groups(ctx, q)
 	if err != nil {
-		unavailable(w, err)
+		d.unavailable(w, err)
 		return
 	}
 	reply(w, http.StatusOK, list)
@@ -110,12 +110,12 @@ func (d *Dashboard) groups(ctx context.Context, q groupQuery) (Groups, error) {
 		}
 	}
 	if listing.missing != nil {
-		list.addGap("Some coordinators did not list their groups: " + listing.missing.Error() + ".")
+		list.addGap("Some coordinators did not list their groups: " + d.outage(listing.missing) + ".")
 	}
 	if q.attention || q.kind == queueKind {
 		err := d.addDeadLetters(ctx, v, listing, all)
 		if err != nil && q.attention {
-			list.addGap("Some dead-letter topics were not checked: " + err.Error() + ".")
+			list.addGap("Some dead-letter topics were not checked: " + d.outage(err) + ".")
 		}
 	}
 	if q.topic != "" {

@@ -73,7 +73,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 		ctx, cancel := dial.WithTimeout(r.Context(), askTimeout)
 		defer cancel()
 		all, err := d.kafka.settings(ctx, r.URL.Query().Get("topic"))
-		respond(w, all, err)
+		d.respondRead(w, all, err)
 	})
 	data("/api/dashboard/events", d.events)
 	data("/api/dashboard/state", d.once)
@@ -179,7 +179,7 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 		case errors.As(err, &unknown):
 			refuse(w, http.StatusNotFound, err.Error(), "")
 		case err != nil:
-			unavailable(w, err)
+			d.unavailable(w, err)
 		default:
 			reply(w, http.StatusOK, d.viewer(r.Context()).reduce(value))
 		}
@@ -187,9 +187,18 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 }
 
 // unavailable refuses a request that the cluster could not answer.
-func unavailable(w http.ResponseWriter, err error) {
+func (d *Dashboard) unavailable(w http.ResponseWriter, err error) {
 	w.Header().Set("Retry-After", "2")
-	refuse(w, http.StatusServiceUnavailable, err.Error(), "raftsman cluster health says what is wrong")
+	refuse(w, http.StatusServiceUnavailable, d.outage(err), "raftsman cluster health says what is wrong")
+}
+
+// respondRead is respond for a request that changes nothing.
+func (d *Dashboard) respondRead(w http.ResponseWriter, value any, err error) {
+	if status, _ := statusOf(err); status == http.StatusServiceUnavailable {
+		d.unavailable(w, err)
+		return
+	}
+	respond(w, value, err)
 }
 
 // place returns a place in a pool, or nil. The request's context ends when it has to give way.

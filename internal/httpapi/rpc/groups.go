@@ -164,12 +164,15 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	var to *v1.Position
 	switch t := msg.To.(type) {
 	case *v1.ResetGroupRequest_Edge:
-		to = &v1.Position{From: &v1.Position_Edge{Edge: t.Edge}}
+		if t.Edge != v1.Edge_EDGE_UNSPECIFIED {
+			to = &v1.Position{From: &v1.Position_Edge{Edge: t.Edge}}
+		}
 	case *v1.ResetGroupRequest_Time:
 		to = &v1.Position{From: &v1.Position_Time{Time: t.Time}}
 	case *v1.ResetGroupRequest_Offset:
 		to = &v1.Position{From: &v1.Position_Offset{Offset: t.Offset}}
-	default:
+	}
+	if to == nil {
 		return nil, refuse(connect.CodeInvalidArgument, "set a target: edge, time or offset")
 	}
 	at, err := h.g.resolve(ctx, msg.Topic, msg.Partitions, to, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
@@ -179,10 +182,8 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	if err := h.g.keepInRange(ctx, msg.Topic, at); err != nil {
 		return nil, err
 	}
-	if !msg.ValidateOnly {
-		if err := h.reset(ctx, msg.Group, msg.Topic, at); err != nil {
-			return nil, err
-		}
+	if err := h.reset(ctx, msg, at); err != nil {
+		return nil, err
 	}
 	return connect.NewResponse(&v1.ResetGroupResponse{Offsets: at}), nil
 }
@@ -207,25 +208,36 @@ func (g *Gateway) keepInRange(ctx context.Context, topic string, at map[int32]in
 		if !ok {
 			return refuse(connect.CodeUnavailable, "topic %s, partition %d: no leader can confirm where it ends; retry", topic, p)
 		}
+		if err := clientutil.CheckOffset(offset, end); err != nil {
+			return refuse(connect.CodeInvalidArgument, "%v", err)
+		}
 		at[p] = min(offset, end)
 	}
 	return nil
 }
 
-// reset sets the start offsets of a share group, or commits for any other group.
-func (h groups) reset(ctx context.Context, group, topic string, at map[int32]int64) error {
-	d, err := h.describe(ctx, group)
-	if err != nil || d.Type != clientutil.Share {
-		return h.g.commit(ctx, group, topic, at)
-	}
-	if err := h.g.gate.Authorize(new(auth.CallerOf(ctx)), "commit", auth.Read, auth.Group(group)); err != nil {
+// reset sets the start offsets of a share group, or commits for any other group. A validation meets the same refusals.
+func (h groups) reset(ctx context.Context, msg *v1.ResetGroupRequest, at map[int32]int64) error {
+	if err := h.g.gate.Authorize(new(auth.CallerOf(ctx)), "commit", auth.Read, auth.Group(msg.Group)); err != nil {
 		return err
 	}
 	var plan []clientutil.Reset
 	for p, offset := range at {
-		plan = append(plan, clientutil.Reset{Topic: topic, Partition: p, To: offset})
+		plan = append(plan, clientutil.Reset{Topic: msg.Topic, Partition: p, To: offset})
 	}
-	return d.CommitReset(ctx, h.g.admin.kgo, plan)
+	d, err := h.describe(ctx, msg.Group)
+	if err != nil { // a commit creates the group, or meets the same failure
+		d = clientutil.Group{Name: msg.Group}
+	}
+	switch {
+	case len(d.Members) > 0:
+		return refuse(connect.CodeFailedPrecondition, "group %s has members: stop them first", msg.Group)
+	case msg.ValidateOnly:
+		return d.CheckReset(ctx, h.g.admin.kgo, plan)
+	case d.Type == clientutil.Share:
+		return d.CommitReset(ctx, h.g.admin.kgo, plan)
+	}
+	return h.g.commit(ctx, msg.Group, msg.Topic, at)
 }
 
 // DeleteGroup implements the service.

@@ -205,6 +205,10 @@ func groups(t *testing.T, c clients) {
 	if r, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 1}})); err != nil || r.Msg.Offsets[0] != 2 {
 		t.Errorf("a reset before the start must move to the start: %v, %v", r, err)
 	}
+	_, err = c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Edge{}}))
+	if code(err) != connect.CodeInvalidArgument {
+		t.Errorf("a reset to an unspecified edge: %v", err)
+	}
 	l, err := c.ListGroups(ctx, connect.NewRequest(&v1.ListGroupsRequest{}))
 	if err != nil || !slices.ContainsFunc(l.Msg.Groups, func(g *v1.GroupSummary) bool { return g.Group == "g" }) {
 		t.Errorf("groups %v, %v", l, err)

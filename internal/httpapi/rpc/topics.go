@@ -201,10 +201,30 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 			return nil, refuse(connect.CodeInvalidArgument, "partition %d: offset %d; use -1 for all records", p, before)
 		}
 	}
+	if err := h.checkEnds(ctx, info.Name, req.Msg.Before); err != nil {
+		return nil, err
+	}
 	starts, err := clientutil.Topics{Client: h.g.admin.kgo, Timeout: topicTimeout}.Trim(ctx, info.Name, req.Msg.Before)
+	if err != nil && len(req.Msg.Before) > 1 {
+		err = fmt.Errorf("%w; the other partitions may have been trimmed", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("topic %s, %w", info.Name, err)
 	}
 	resp := &v1.DeleteRecordsResponse{Starts: starts}
 	return connect.NewResponse(resp), nil
+}
+
+// checkEnds refuses a trim beyond one partition's end before any other is trimmed.
+func (h topics) checkEnds(ctx context.Context, topic string, before map[int32]int64) error {
+	ends, err := h.g.ends(ctx, topic, before, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
+	if err != nil {
+		return err
+	}
+	for p, offset := range before {
+		if offset > ends[p] {
+			return refuse(connect.CodeOutOfRange, "topic %s, partition %d ends at offset %d, so nothing was deleted; use -1 for all records", topic, p, ends[p])
+		}
+	}
+	return nil
 }

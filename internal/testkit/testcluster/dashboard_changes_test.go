@@ -110,6 +110,9 @@ func TestConsoleChanges(t *testing.T) {
 		{"a queue's reset", console.resetsQueue},
 		{"a redrive of letters", console.redrivesLetters},
 		{"a redrive of dropped jobs", console.redrivesDropped},
+		{"a reset of a whole group", console.resetsOwnPartitions},
+		{"keys", console.producesKeys},
+		{"a loop of dead letters", console.refusesLetterLoop},
 		{"without etcd", console.losesEtcd},
 	} {
 		t.Run(tc.name, func(t *testing.T) { tc.run(console{T: t, c: c, adm: adm}) })

@@ -23,8 +23,12 @@ const header = (r, name) => r.headers?.filter((x) => x.key.text === `__dlq.error
  * @param {string} topic
  * @param {string | number} partition
  * @param {string | number} at
+ * @param {object} [known] tells the record from a later one at its offset: see oneRecord
  */
-const recordPage = (topic, partition, at) => href("records", { topic, partition, from: "offset", at, one: 1 });
+const recordPage = (topic, partition, at, known) => href("records", { topic, partition, from: "offset", at, one: 1, ...known });
+
+/** @param {Letter} r */
+const jobPage = (r) => recordPage(header(r, "topic"), header(r, "partition"), header(r, "offset"), { failed: r.time, ...(r.value && { size: r.value.bytes }) });
 
 /** @param {Letter} r */
 const job = (r) => `${header(r, "topic")}/${header(r, "partition")} at ${header(r, "offset")}`;
@@ -34,8 +38,8 @@ const job = (r) => `${header(r, "topic")}/${header(r, "partition")} at ${header(
  * @returns {import("./table.js").Column<Letter>[]}
  */
 const letterColumns = (topic) => [
-  { title: "Failed", main: true, value: (r) => r.time, show: (r) => link(recordPage(topic, r.partition, r.offset), time(r.time)) },
-  { title: "Job", value: job, show: (r) => link(recordPage(header(r, "topic"), header(r, "partition"), header(r, "offset")), job(r)) },
+  { title: "Failed", main: true, value: (r) => r.time, show: (r) => link(recordPage(topic, r.partition, r.offset, { time: r.time }), time(r.time)) },
+  { title: "Job", value: job, show: (r) => link(jobPage(r), job(r)) },
   { title: "Deliveries", num: true, wide: true, value: (r) => Number(header(r, "delivery.count")) },
   { title: "Reason", value: (r) => header(r, "message") || null },
   { title: "Key", wide: true, value: (r) => r.key?.text ?? null, show: (r) => key(r.key) },
@@ -84,7 +88,7 @@ export function deadLetters(group, topic) {
     if (!allowed) return text(search, "You need the permission to read this topic to see them.");
     poll.paused = false;
     poll.refresh();
-    const filter = `__dlq.errors.group=/^${group.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$/`;
+    const filter = `__dlq.errors.group=/^${group.replace(/[\\^$.*+?()[\]{}|&]/g, "\\$&")}$/`;
     search.append("These are the latest ten, redriven or not. ", link(href("records", { topic, header: filter }), "Search all of them"));
     put(buttons, "", () => needs("read", "group", group, action("Redrive", () => redrive(group, topic, () => {
       notBefore = 0;
@@ -118,7 +122,7 @@ const previewColumns = [
 
 /** @param {Counts} p */
 const problemOf = (p) => (p.missing
-  ? `Nothing is given back, because the records of ${plural(p.missing, "letter", "letters")} are gone. Skip those, or append their copies with raftsman group redrive.`
+  ? `Nothing is given back, because the record is gone for ${plural(p.missing, "letter", "letters")}. Skip those, or append their copies with raftsman group redrive.`
   : p.problem);
 
 /**
@@ -156,7 +160,8 @@ function redrive(group, topic, done) {
     return { plan: { ...request, scope, version }, verb: changes ? "Redrive" : "", content: report(partitions, (jobs) => `This would give back ${jobs}.`) };
   }
   ask(`Redrive the failed jobs of ${group}`, "Preview", [
-    h("p", {}, "They return to this queue with fresh deliveries. Other groups do not see them again. Jobs that fail after the preview are left for the next redrive."), skip,
+    h("p", {}, "They return to this queue with fresh deliveries. Other groups do not see them again. Jobs that fail after the preview are left for the next redrive."),
+    Boolean(topic) && h("p", { class: "dim" }, "A letter's job returns even if a reset has delivered it again since."), skip,
   ], async (_, { plan }) => {
     const { partitions } = await change("redrive", { ...plan, execute: true }).finally(done);
     return report(partitions, (jobs) => `Gave back ${jobs}.`);

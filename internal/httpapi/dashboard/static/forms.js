@@ -51,11 +51,11 @@ export const checkbox = (name, title, props) => h("label", { class: "check" }, h
 /** @type {(form: HTMLFormElement) => Record<string, string>} */
 export const valuesOf = (form) => Object.fromEntries(new FormData(form));
 
-// pairs reads lines of NAME=VALUE.
+// pairs reads lines of NAME=VALUE, and keeps their spaces.
 export const pairs = (lines) => lines.split(/\r?\n/).filter((l) => l.trim()).map((l) => {
   const at = l.indexOf("=");
   if (at < 1) throw new Error("Write NAME=VALUE on each line, not: " + l);
-  return [l.slice(0, at).trim(), l.slice(at + 1).trim()];
+  return [l.slice(0, at), l.slice(at + 1)];
 });
 
 // heading is a page's title with its actions.

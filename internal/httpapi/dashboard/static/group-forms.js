@@ -2,7 +2,7 @@ import { h, count, href, plural } from "./dom.js";
 import { Table } from "./table.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
-import { action, field, heading, post, select } from "./forms.js";
+import { action, field, get, heading, post, select, session } from "./forms.js";
 import { needs } from "./permissions.js";
 import { placeFields } from "./place.js";
 
@@ -33,12 +33,29 @@ function remove(kind, group) {
     /** @type {{partitions: Record<string, number>, version: string}} */
     const { partitions, version } = await post("delete-group", { group, dry_run: true });
     const topics = Object.entries(partitions).map(([topic, n]) => `${plural(n, "partition", "partitions")} of ${topic}`);
-    return { plan: version, verb: "Delete", content: h("p", {}, topics.length ? `It has offsets in ${topics.join(", ")}.` : "It has no offsets that you may see.") };
+    const content = [
+      h("p", {}, topics.length ? `It has offsets in ${topics.join(", ")}.` : "It has no offsets that you may see.",
+        Boolean(session.principal) && " Any offsets in topics that you may not see are deleted too."),
+      kind === "queue" && h("p", {}, await describeJobs(group)),
+    ];
+    return { plan: version, verb: "Delete", content };
   }
   ask(`Delete ${kind} ${group}`, "Preview", h("p", {}, effect), async (_, { plan }) => {
     await change("delete-group", { group, version: plan });
     return href(`${kind}s`);
   }, { preview, previewAtOnce: true });
+}
+
+/**
+ * Says which jobs the deletion of a queue gives up.
+ * @param {string} name
+ */
+async function describeJobs(name) {
+  /** @type {{offsets: ?{lag: ?number}[], queue?: {redrivable: ?number}}} */
+  const { offsets, queue } = await get("group", { name });
+  const lags = (offsets ?? []).map((o) => o.lag);
+  const unfinished = (lags.includes(null) ? "at least " : "") + plural(lags.reduce((sum, lag) => sum + lag, 0), "unfinished job");
+  return `It has ${unfinished}${queue?.redrivable ? `, and ${plural(queue.redrivable, "dropped job")} that a redrive could return` : ""}.`;
 }
 
 /** @param {Partition} p */
@@ -50,12 +67,19 @@ function describeEffect(effect) {
   return [effect.repeats && `repeats ${count(effect.repeats)}`, effect.skips && `skips ${count(effect.skips)}`].filter(Boolean).join(", ") || "none";
 }
 
+/** @param {(Effect | null)[]} effects */
+function totalEffect(effects) {
+  const total = (/** @type {keyof Effect} */ of) => effects.reduce((sum, e) => sum + (e?.[of] ?? 0), 0);
+  const first = effects.filter((e) => !e).length;
+  return `In all, it repeats ${plural(total("repeats"), "record")} and skips ${count(total("skips"))}${first ? `, and sets the first offset in ${plural(first, "partition")}` : ""}.`;
+}
+
 /** @type {import("./table.js").Column<Reset & {effect: ?Effect}>[]} */
 const resetColumns = [
   { title: "Partition", main: true, value: partitionName },
   { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },
   { title: "To", num: true, value: (r) => r.to, show: (r) => count(r.to) },
-  { title: "Effect", num: true, value: (r) => describeEffect(r.effect) },
+  { title: "Effect", num: true, value: (r) => (r.effect ? r.effect.repeats + r.effect.skips : Infinity), show: (r) => describeEffect(r.effect) },
 ];
 
 /**
@@ -73,9 +97,9 @@ function reset(kind, group, offsets) {
     const { where: to, words } = await place.read();
     /** @type {{plan: Reset[], effects: (Effect | null)[], version: string}} */
     const { plan, effects, version } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to });
-    const table = new Table({ caption: "Preview", key: partitionName, columns: resetColumns });
+    const table = new Table({ caption: "Preview", key: partitionName, columns: resetColumns, sort: [3, true] });
     table.set(plan.map((r, i) => ({ ...r, effect: effects[i] })));
-    return { plan: { plan, version }, verb: "Reset", content: [words && h("p", {}, `To ${words}:`), table.element] };
+    return { plan: { plan, version }, verb: "Reset", content: [words && h("p", {}, `To ${words}.`), h("p", {}, h("b", {}, totalEffect(effects))), table.element] };
   }
   ask(`Reset the offsets of ${group}`, "Preview", [
     kind === "queue" && h("p", {}, "All jobs from the new offsets on are delivered again, also the finished ones. Delivery counts and retry delays start again."),

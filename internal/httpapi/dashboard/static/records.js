@@ -25,7 +25,7 @@ export function records(main, query) {
   if (q.one) results = oneRecord(topic, q);
   else if (q.from === "latest") results = latest(topic, q);
   else results = kept(() => search(topic, q, pinned(place, q, form)));
-  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && needs("read", "topic", topic, exportButton), produceAction(topic)),
+  main.append(heading(["Records of ", topicLink(topic)], !q.one && needs("read", "topic", topic, exportButton), produceAction(topic)),
     h("section", { class: "card" }, form), results.card);
   addEventListener("pagehide", results.end);
   return {
@@ -134,7 +134,8 @@ function ending(end, partial, q, start) {
   if (end !== "complete") return endings[end];
   if (partial) return "Some records could not be searched, so matches may be missing.";
   if (q.from === "start" && !q.partition) return endings.complete;
-  return "Searched " + (q.partition ? "partition " + q.partition + " " : "") + "from " + (start.words ?? "the beginning") + " to the end.";
+  return "Searched " + (q.partition ? "partition " + q.partition + " " : "") + "from " + (start.words ?? "the beginning") + " to the end" +
+    (q.from === "offset" ? ", as far as those offsets exist." : ".");
 }
 
 // search has the node read the topic. Leaving the page ends the request, and so the reading.

@@ -111,7 +111,7 @@ export class Table {
   goTo(page) {
     this.page = page;
     const kept = { filter: this.input?.value, sort: [this.by, this.down], page };
-    history.replaceState({ ...history.state, tables: { ...history.state?.tables, [this.caption]: kept } }, "");
+    if (!this.element.closest("dialog")) history.replaceState({ ...history.state, tables: { ...history.state?.tables, [this.caption]: kept } }, "");
     if (!this.pages) return this.draw();
     this.pages.choose(this.choice());
     this.reread();

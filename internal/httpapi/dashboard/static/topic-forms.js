@@ -23,7 +23,10 @@ export const createAction = () => session.may_create_topics && action("Create to
   field("Settings", area("config", { placeholder: "retention.ms=7d" }), "NAME=VALUE on each line. Sizes and times take units."),
 ], async (v) => {
   const topic = v.topic.trim();
-  await change("create-topic", { topic, partitions: Number(v.partitions), replication_factor: Number(v.replicas), config: Object.fromEntries(pairs(v.config)) });
+  const settings = pairs(v.config).map((pair) => pair.map((part) => part.trim())), config = Object.fromEntries(settings);
+  const repeated = settings.find(([name, value]) => config[name] !== value);
+  if (repeated) throw new Error(repeated[0] + " has two values: remove one.");
+  await change("create-topic", { topic, partitions: Number(v.partitions), replication_factor: Number(v.replicas), config });
   return href("topic", { name: topic });
 }));
 
@@ -36,16 +39,29 @@ export const growAction = (topic) => needs("alter", "topic", topic, topicAction(
   });
 }));
 
+// keyFields ask what a key such as 0x00ff is. The console shows bytes like that, but it may also be text.
+function keyFields() {
+  const form = Object.assign(select("key_form", [["", "choose …"], ["bytes", "bytes in hex"], ["text", "text"]]), { required: true });
+  const choice = field("The key is", form), key = input("key", { placeholder: "none", oninput: update, onchange: update });
+  function update() {
+    form.disabled = !/^0x([\da-f]{2})+$/i.test(key.value);
+    choice.hidden = form.disabled;
+  }
+  update();
+  return [field("Key", key), choice];
+}
+
 export const produceAction = (topic) => needs("write", "topic", topic, topicAction("Produce", topic, (subject) => {
   const schemas = schemaFields(topic);
   ask("Produce a record to " + topic, "Produce", [
-    field("Key", input("key", { placeholder: "none" })), schemas.key.element, field("Value", area("value", { rows: 6 })), schemas.value.element,
+    keyFields(), schemas.key.element, field("Value", area("value", { rows: 6 })), schemas.value.element,
     checkbox("tombstone", "No value: a tombstone"),
     field("Headers", area("headers", { rows: 2 }), "NAME=VALUE on each line."), field("Partition", number("partition", { min: 0, placeholder: "by key" })),
   ], async (v) => {
+    const hex = v.key_form === "bytes";
     const r = await change("produce", {
-      ...subject, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
-      key_schema: v.key ? schemas.key.choice() : null, value_schema: v.tombstone ? null : schemas.value.choice(),
+      ...subject, key: v.key || null, key_hex: hex, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null,
+      key_schema: v.key && !hex ? schemas.key.choice() : null, value_schema: v.tombstone ? null : schemas.value.choice(),
     }, "The record may have been stored: look for it before you produce it again.");
     const places = [r, ...(r.also || [])].map((at) => "to partition " + at.partition + " at offset " + at.offset);
     return h("div", {}, h("p", {}, "Written " + places.join(", and ") + "."), r.warnings?.map((line) => h("p", { class: "note" }, line)));
@@ -86,8 +102,10 @@ export const emptyAction = (topic) => needs("delete", "topic", topic, topicActio
 
 /** @param {string} topic */
 export function deleteAction(topic) {
+  const takesLetters = () => store.get("topic/" + topic)?.config?.["errors.deadletterqueue.group.enable"] === "true";
   const button = topicAction("Delete topic", topic, (subject) => confirmByName(topic, "Delete topic",
-    "Its records, its settings and the offsets of its consumer groups are deleted.", async () => {
+    "Its records, its settings and the offsets of its consumer groups are deleted." +
+    (takesLetters() ? " A queue that sends its dead letters here stops at its next failed job." : ""), async () => {
       await change("delete-topic", subject);
       return href("topics");
     }));

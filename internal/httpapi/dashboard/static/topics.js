@@ -20,6 +20,9 @@ function topicState(t) {
   return troubles.length ? h("span", { class: "chips" }, troubles.map(([kind, n, what]) => badge(kind, count(n) + what))) : badge("ok", "in sync");
 }
 
+// sizeOf is unknown while a partition has no leader to report its part.
+const sizeOf = (t) => (t.leaderless ? null : t.bytes);
+
 // topicMarks say what kind of topic it is.
 const topicMarks = (t) => [t.mirror_state && badge("info", t.mirror_state), t.internal && badge("plain", "internal"), t.protected && badge("info", "protected")];
 
@@ -33,10 +36,11 @@ function protection(t) {
 }
 
 // topicActions leaves out those that the node would refuse because of the topic's kind.
-function topicActions({ name, mirror_state: mirrored, protected: guarded }) {
+function topicActions({ name, mirror_state: mirrored, protected: guarded, cleanup_policy: cleanup }) {
+  const trimmable = !mirrored && (!cleanup || cleanup.includes("delete"));
   return [
     browseLink(name), !mirrored && [produceAction(name), growAction(name)], protectAction(name),
-    !guarded && [!mirrored && emptyAction(name), !store.cluster.deletion_disabled && deleteAction(name)],
+    !guarded && [trimmable && emptyAction(name), !store.cluster.deletion_disabled && deleteAction(name)],
   ];
 }
 
@@ -59,7 +63,7 @@ export function topics(main) {
       { title: "State", value: (t) => t.leaderless * 1e12 + t.under_replicated * 1e6 + t.moving, show: topicState },
       rateColumn("Records/s", 0, rate, false), rateColumn("In/s", 1, bytes, true), rateColumn("Out/s", 2, bytes, true),
       { title: "Records", num: true, wide: true, class: "offsets", value: (t) => counts.get(t.name), show: (t) => count(counts.get(t.name)) },
-      { title: "Estimated size", num: true, wide: true, value: (t) => t.bytes, show: (t) => bytes(t.bytes) },
+      { title: "Estimated size", num: true, wide: true, value: sizeOf, show: (t) => bytes(sizeOf(t)) },
       { title: "Partitions", num: true, wide: true, value: (t) => t.partitions, show: (t) => count(t.partitions) },
       { title: "Replicas", num: true, wide: true, value: (t) => t.replication_factor },
       { title: "Cleanup", wide: true, value: (t) => t.cleanup_policy || null },
@@ -149,10 +153,10 @@ export function topic(main, query) {
     title: name, table, tick,
     update() {
       const t = store.get("topic/" + name), { deletion_disabled, detached } = store.cluster;
-      put(top.lastChild, JSON.stringify([t && topicKind(t), deletion_disabled]), () => t && topicActions(t));
+      put(top.lastChild, JSON.stringify([t && topicKind(t), t?.cleanup_policy, deletion_disabled]), () => t && topicActions(t));
       put(about, JSON.stringify([t, deletion_disabled, detached]), () => t ? [
         facts([
-          ["State", topicState(t)], ["Records", total], ["Estimated size", bytes(t.bytes)], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)],
+          ["State", topicState(t)], ["Records", total], ["Estimated size", bytes(sizeOf(t))], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)],
           ["Schemas", subjects], ["Protection", protection(t)], ["Retention", kept], ["Skew", balance], ["Id", h("code", {}, t.id)],
           t.mirror_state && ["Mirror", badge("info", t.mirror_state + ", read-only")],
         ]),
