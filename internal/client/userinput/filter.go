@@ -21,7 +21,7 @@ type Header struct {
 	Value *Pattern // nil: any
 }
 
-// NewFilter takes the texts of patterns, and headers as NAME or NAME=PATTERN. An error begins with
+// NewFilter takes the texts of patterns, and headers as NAME or NAME=PATTERN, which && may join. An error begins with
 // "key", "value" or "header".
 func NewFilter(key, value string, headers []string) (Filter, error) {
 	var f Filter
@@ -29,11 +29,13 @@ func NewFilter(key, value string, headers []string) (Filter, error) {
 	f.Key, keyErr = ParsePattern("key", key)
 	f.Value, valueErr = ParsePattern("value", value)
 	for _, text := range headers {
-		h, err := parseHeader(text)
-		if err != nil {
-			return f, err
+		for _, condition := range splitHeaders(text) {
+			h, err := parseHeader(condition)
+			if err != nil {
+				return f, err
+			}
+			f.Headers = append(f.Headers, h)
 		}
-		f.Headers = append(f.Headers, h)
 	}
 	return f, cmp.Or(keyErr, valueErr)
 }
@@ -52,8 +54,11 @@ func parseHeader(text string) (Header, error) {
 	case IsRegexp(name):
 		remedy = "only the value can be a regular expression: write NAME=/REGEXP/"
 	default:
-		pattern, err := ParsePattern("header", value)
-		return Header{Name: name, Value: pattern}, err
+		pattern, err := parseHeaderValue(value)
+		if err == nil {
+			return Header{Name: name, Value: pattern}, nil
+		}
+		remedy = err.Error()
 	}
 	return Header{}, fmt.Errorf("header %q: %s", text, remedy)
 }

@@ -58,8 +58,10 @@ func cellText(c *content) (text, encoding string) {
 	switch {
 	case c.stored == nil:
 		return "", "null"
-	case c.json != nil:
+	case c.decoded.JSON != nil:
 		return string(c.json), "json"
+	case c.json != nil: // with other spaces, a key would be another key
+		return string(c.stored), "json"
 	case userinput.IsBinary(c.stored):
 		return base64.StdEncoding.EncodeToString(c.stored), "base64"
 	}

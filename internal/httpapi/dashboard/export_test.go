@@ -12,7 +12,7 @@ func TestCSVKeepsText(t *testing.T) {
 	long := strings.Repeat("x", spreadsheetCell+1)
 	cells := map[string]string{
 		"München, \"a\"\nb": "München, \"a\"\nb", "market": "market", "": "", long: long,
-		`{"id": 9007199254740993}`: `{"id":9007199254740993}`, "\xff": "'/w==",
+		`{"id": 9007199254740993}`: `{"id": 9007199254740993}`, `["\u00e9"]`: `["\u00e9"]`, "\xff": "'/w==",
 	}
 	for _, text := range []string{"=1+1", "+49 89", "-2", "@SUM(A1)", "\t=1", " =1", "＝1", "007", "9007199254740993", "1e5", "1/2", "SEPT2", "TRUE", "'x", "#N/A"} {
 		cells[text] = "'" + text

@@ -104,7 +104,7 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 		err = s.open(r.Context(), d)
 	}
 	if err != nil {
-		respond(w, nil, err)
+		d.respondRead(w, nil, err)
 		return
 	}
 	defer s.scan.client.Close()
