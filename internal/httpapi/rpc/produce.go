@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -379,14 +380,16 @@ func produced(msg *v1.ProduceRequest, batches []*batch) (*connect.Response[v1.Pr
 		return resp, nil
 	}
 	cause := explained(failed.err)
-	err := refuse(cause.Code(), "topic %s, partition %d: nothing was written: %s", msg.Topic, failed.index, cause.Message())
+	unwritten := fmt.Sprintf("topic %s, partition %d: nothing was written: ", msg.Topic, failed.index)
+	reason := strings.TrimPrefix(cause.Message(), unwritten) // the leader's node says so too
+	err := refuse(cause.Code(), "%s%s", unwritten, reason)
 	err.Meta().Set(HeaderWritten, "no")
 	if doubtful {
 		code := connect.CodeUnavailable
 		if cause.Code() == connect.CodeDeadlineExceeded {
 			code = cause.Code()
 		}
-		err = refuse(code, "topic %s, partition %d: it is not known whether the records were written: %s", msg.Topic, failed.index, cause.Message())
+		err = refuse(code, "topic %s, partition %d: it is not known whether the records were written: %s", msg.Topic, failed.index, reason)
 	}
 	if err.Code() == connect.CodeResourceExhausted {
 		err.Meta().Set("Retry-After", "1")

@@ -1,7 +1,7 @@
 import { h, bytes, count, href, plural, put, rate, seconds, text } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
-import { asOf, nodeLink } from "./parts.js";
+import { asOfAboveTable, nodeLink } from "./parts.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
 import { action, go, heading, select } from "./forms.js";
@@ -138,7 +138,7 @@ export function clients(main, query) {
   main.append(heading("Clients"), h("section", { class: "card" }, table.element), footnote,
     h("section", { class: "card" }, h("h2", {}, "Scarce resources"), resources.element));
   const poll = new Poll("/api/dashboard/clients", grouping && { by: grouping.by }, 3000, (/** @type {Poll} */ p) => {
-    put(freshness, p.error + p.age, () => asOf(p));
+    put(freshness, p.error + p.age, () => asOfAboveTable(p));
     if (p.value) text(footnote, remarks(p.value));
   });
   table.follow(poll, (listing) => listing.clients.map((/** @type {Row} */ r, /** @type {number} */ i) => ({ ...r, rank: i + 1 })), missingClients);

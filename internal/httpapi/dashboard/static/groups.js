@@ -1,7 +1,7 @@
 import { h, put, badge, count, href, link } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
-import { asOf, nodeLink } from "./parts.js";
+import { asOfAboveTable, nodeLink } from "./parts.js";
 import { go } from "./forms.js";
 import { groupHeading } from "./group-forms.js";
 import { behindColumn, groupMark, progressCards, verdictColumn } from "./progress.js";
@@ -23,8 +23,8 @@ export const partitionName = (o) => o.topic + "/" + o.partition;
 /** @type {import("./table.js").Column<{topic: string, partition: number}>} */
 export const partitionColumn = { title: "Partition", main: true, value: partitionName, show: (o) => h("span", {}, topicLink(o.topic), "/" + o.partition) };
 
-// watched puts how old an answer is into an element. If there is none, the table says why.
-const watched = (e, p) => put(e, p.error + Math.floor(p.stale ? p.age / 1000 : 0) + p.stale + Boolean(p.value), () => !(p.error && !p.value) && asOf(p));
+// watched puts how old an answer is into an element.
+const watched = (e, p) => put(e, p.error + Math.floor(p.stale ? p.age / 1000 : 0) + p.stale + Boolean(p.value), () => asOfAboveTable(p));
 
 export const groups = (main) => list(main, false);
 export const queues = (main) => list(main, true);

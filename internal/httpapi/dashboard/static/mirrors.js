@@ -1,7 +1,7 @@
 import { h, badge, count, href, link, put, rate, span } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
-import { asOf, facts, nodeLink } from "./parts.js";
+import { asOf, asOfAboveTable, facts, nodeLink } from "./parts.js";
 import { heading } from "./forms.js";
 import { topicLink } from "./topics.js";
 
@@ -169,7 +169,7 @@ export function mirrors(main) {
   ]));
   main.append(heading("Mirrors", freshness), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "A mirror copies topics from another cluster at the same offsets. Manage mirrors with ", h("code", {}, "raftsman mirror"), "."));
-  const poll = new Poll("/mirrors", null, pollEvery, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOf(p)));
+  const poll = new Poll("/mirrors", null, pollEvery, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOfAboveTable(p)));
   table.follow(poll, (all) => all.mirrors || []);
   return { title: "Mirrors", table, update() {}, end: () => poll.end() };
 }

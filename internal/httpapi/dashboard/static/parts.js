@@ -130,5 +130,8 @@ export function asOf(poll) {
   return poll.stale ? badge("old", "as of " + span(poll.age) + " ago") : h("span", { class: "dim wide" }, "updates automatically");
 }
 
+// asOfAboveTable is asOf for a Table that follows the Poll. Without an answer, the table says what went wrong.
+export const asOfAboveTable = (poll) => !(poll.error && !poll.value) && asOf(poll);
+
 export const cutNote = (note) => (note ? h("p", { class: "note" }, note) : null);
 

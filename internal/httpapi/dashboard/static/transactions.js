@@ -1,7 +1,7 @@
 import { h, badge, href, put, span, time } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { Table } from "./table.js";
-import { asOf, nodeLink } from "./parts.js";
+import { asOfAboveTable, nodeLink } from "./parts.js";
 import { change } from "./change.js";
 import { ask } from "./dialog.js";
 import { action, go, heading } from "./forms.js";
@@ -63,7 +63,7 @@ export function transactions(main, query) {
   });
   main.append(heading("Transactions"), h("section", { class: "card" }, table.element),
     h("p", { class: "dim" }, "Consumers that read only committed records wait at the oldest open transaction of a partition."));
-  const poll = new Poll("/api/dashboard/transactions", all && { all }, 2000, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOf(p)));
+  const poll = new Poll("/api/dashboard/transactions", all && { all }, 2000, (/** @type {Poll} */ p) => put(freshness, p.error + p.age, () => asOfAboveTable(p)));
   table.follow(poll);
   return { title: "Transactions", table, update() {}, end: () => poll.end() };
 }
