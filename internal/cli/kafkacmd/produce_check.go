@@ -32,16 +32,16 @@ func (p *produceFlags) keepBytes() int64 {
 		return 0
 	}
 	memory, _ := resources.FindMemory()
-	return memory.Requests()
+	return memory.Requests() / 2 // the garbage collector lets the heap grow to twice as much
 }
 
-// lineOverhead is about what a line takes in memory beside its record's content.
-const lineOverhead = 256
+// These are about what a line and each of its headers take in memory, beside their content.
+const lineOverhead, headerOverhead = 320, 80
 
 func (c *checkedLines) keep(l inputLine, room int64) {
 	c.bytes += lineOverhead
 	if l.record != nil {
-		c.bytes += int64(batchSize(l.record))
+		c.bytes += int64(batchSize(l.record) + headerOverhead*len(l.record.Headers))
 	}
 	c.more = c.bytes > room
 	if !c.more {
