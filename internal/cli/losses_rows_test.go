@@ -214,7 +214,10 @@ func TestEarlyRemovalsOfACopyAreRemembered(t *testing.T) {
 
 	for _, step := range [][2]string{{"lag", "min.compaction.lag.ms"}, {"active", "max.compaction.lag.ms"}} {
 		topic, setting := step[0], step[1]
-		line := "mirror set east --config min.compaction.lag.ms=0 --config " + setting + "=1"
+		line := "mirror set east --config " + setting + "=1"
+		if setting != "min.compaction.lag.ms" {
+			line += " --config min.compaction.lag.ms=0"
+		}
 		expectLine(t, exitcode.Refused, "", line, "topic "+topic+" may lose records: "+setting)
 		expectLine(t, 0, "", line+" --accept-loss", "this does not wait for a promotion")
 		awaitLoss(topic)

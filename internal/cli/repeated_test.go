@@ -9,19 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
 
-// lateDeleter has one ACL, user or group. It deletes that at once, but responds as late as a node whose view lags.
+// lateDeleter has one ACL, user or group. It deletes that at once, but responds only after the command has stopped waiting.
 func lateDeleter(t *testing.T) string {
 	var gone atomic.Bool
 	remove := func(absent *kerr.Error) int16 {
 		if gone.Swap(true) {
 			return absent.Code
 		}
-		time.Sleep(cluster.CatchUpWait + 200*time.Millisecond)
+		time.Sleep(cmdutil.BrokerTimeout + 200*time.Millisecond)
 		return 0
 	}
 	return testkafka.Listen(t, func() testkafka.Handler {

@@ -101,7 +101,7 @@ func TestDashboardPartialSearch(t *testing.T) {
 	events := json.NewDecoder(postToConsole(t, c, "search", `{"topic":"t","follow":true}`).Body)
 	postToConsole(t, c, "alter-topic", `{"topic":"t","partitions":4}`)
 	testwait.True(t, "a record in the new partition", func() bool {
-		return postToConsole(t, c, "produce", `{"topic":"t","partition":3}`).StatusCode == http.StatusOK
+		return postToConsole(t, c, "produce", `{"topic":"t","partition":3,"value":"v"}`).StatusCode == http.StatusOK
 	})
 	for e := new(dashboard.SearchEvent); e.Record == nil; {
 		mustSucceed(t, events.Decode(e))
