@@ -21,6 +21,9 @@ type Placer interface {
 	Place(entry *raft.Log, earlier []raft.Log) Placement
 }
 
+// CanClone reports whether the write-ahead log is on a file system that can share its blocks.
+func (h *Host) CanClone() bool { return h.wal != nil && h.wal.CanClone() }
+
 // attachPlacer lasts until the group's store is closed.
 func (g *Group) attachPlacer() {
 	placer, places := g.cfg.StateMachine.(Placer)

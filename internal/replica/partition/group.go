@@ -46,6 +46,7 @@ type group struct {
 func newGroup(m stateMachine, maxItems int, cfg *Config, logger *slog.Logger) *group {
 	g := &group{machine: m, cfg: cfg, logger: logger, statuses: make(chan replication.Status, 1), done: make(chan struct{})}
 	g.queue = &Queue{combines: maxItems > 1, ready: make(chan struct{}, 1)}
+	g.queue.aligns = cfg.Host != nil && cfg.Host.CanClone()
 	g.maintainer = maintainer{group: g, maxItems: maxItems, changed: make(chan struct{}, 1)}
 	g.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
 		if opened := g.opened(); opened != nil {

@@ -70,14 +70,17 @@ func appendMixed(t *testing.T, r *rand.Rand, partitions []*Partition) (large int
 }
 
 func TestLargeBatchHasItsOwnEntry(t *testing.T) {
-	_, q := queueOnly()
-	for _, size := range []int{100, 100, vfs.MinClone, vfs.MinClone, vfs.MinClone - 1, 100} {
-		q.pushLocked(new(Partition), pending{Write: Write{Batch: make([]byte, size)}})
+	for aligns, want := range map[bool][]int{true: {4, 1, 1}, false: {6}} {
+		_, q := queueOnly()
+		q.aligns = aligns
+		for _, size := range []int{100, 100, vfs.MinClone, vfs.MinClone, vfs.MinClone - 1, 100} {
+			q.pushLocked(new(Partition), pending{Write: Write{Batch: make([]byte, size)}})
+		}
+		var items []int
+		for q.batches > 0 {
+			items = append(items, len(q.take()))
+			q.entryDone()
+		}
+		expect{t}.prints(want)(items)
 	}
-	var items []int
-	for q.batches > 0 {
-		items = append(items, len(q.take()))
-		q.entryDone()
-	}
-	expect{t}.prints([]int{2, 1, 1, 2})(items)
 }

@@ -43,6 +43,7 @@ type item struct {
 // which of them share an entry.
 type Queue struct {
 	combines bool          // an entry can carry the writes of several partitions
+	aligns   bool          // the log can share blocks, so a large batch gets an entry of its own
 	ready    chan struct{} // wakes the proposer
 
 	mu        sync.Mutex    // also guards the partitions' appenders
@@ -152,14 +153,16 @@ func (q *Queue) take() []item {
 	q.inFlight++
 	q.taken = 0
 	items, room := make([]item, 0, len(q.waiting)), maxEntryBytes
+	var passed []*Partition // they need an entry of their own, and keep their place in the line
 	for _, p := range q.waiting {
 		if len(items) > 0 && len(p.appender.queue[0].Batch)+len(p.appender.queue[0].command) > room {
 			break
 		}
 		n, bytes, steps := p.appender.nextItemLocked(room)
-		alone := hasLarge(p.appender.queue[:n])
+		alone := q.aligns && hasLarge(p.appender.queue[:n])
 		if alone && len(items) > 0 {
-			break
+			passed = append(passed, p)
+			continue
 		}
 		for i := range n {
 			room -= len(p.appender.queue[i].command)
@@ -172,7 +175,7 @@ func (q *Queue) take() []item {
 		}
 	}
 	q.spread = len(items) >= manyPartitions
-	q.waiting = slices.Delete(q.waiting, 0, len(items))
+	q.waiting = slices.Replace(q.waiting, 0, len(items)+len(passed), passed...)
 	for _, it := range items {
 		if len(it.p.appender.queue) > 0 {
 			q.waiting = append(q.waiting, it.p)

@@ -15,6 +15,9 @@ type cloning struct {
 	least    atomic.Int64 // the size from which parts are cloned at present; 0: none are
 }
 
+// CanClone reports whether the log's file system can share blocks.
+func (l *Log) CanClone() bool { return l.cloning.smallest.Load() > 0 }
+
 // clonesLocked reports whether blocks are being shared. A disk that is nearly full needs files that it can recycle.
 func (l *Log) clonesLocked() bool {
 	return l.cloning.least.Load() > 0 && l.cloning.smallest.Load() > 0 && !l.tight && !l.closed
