@@ -70,10 +70,13 @@ func (n *Net) serve(nc net.Conn, shaken func()) {
 		n.acceptLane(nc, h)
 		return
 	}
-	if c.class == Control {
-		if p, ok := n.knownPeer(c.node); ok {
-			p.kick() // it is there, so it can be reached
-		}
+	c.loaded = &n.loaded
+	p, known := n.knownPeer(c.node)
+	if known && c.class == Control {
+		p.kick() // it is there, so it can be reached
+	}
+	if known && c.class == Bulk { // segments travel in replies
+		c.write = func() error { return newLaneWriter(p, c).run(p.ctx) }
 	}
 	s := &server{n: n, c: c, bulk: make(map[byte]*pool)}
 	if c.class == Data {

@@ -51,6 +51,7 @@ type conn struct {
 	m           *classMetrics
 	out         *queue
 	witness     Witness
+	loaded      *loadTime    // of the node; may be nil
 	marked      lineage.Mark // the last one sent; belongs to writeLoop
 	heard       atomic.Int64 // time after epoch at which the last frame came
 	probed      time.Time    // last; belongs to Net.ticks
@@ -110,6 +111,7 @@ func (c *conn) writeLoop(write func([]*frame) error) error {
 		if mark := c.markFrame(); mark != nil {
 			batch = slices.Insert(batch, 0, mark)
 		}
+		c.loaded.note(bytes)
 		err := write(batch)
 		for i, f := range batch {
 			if err == nil {
@@ -163,6 +165,7 @@ func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) erro
 			continue
 		}
 		c.heard.Store(int64(time.Since(epoch)))
+		c.loaded.note(len(p))
 		c.m.receivedFrames.Inc()
 		c.m.receivedBytes.Add(float64(headerLen + len(p)))
 		if err := handle(h, p); err != nil {

@@ -120,6 +120,7 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 		p.meet(a.life)
 	}
 	c := newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness)
+	c.loaded = &p.n.loaded
 	if class == Data { // more connections queue no more for a peer than two do
 		c.out.limit = 2 * dataQueueBytes / max(o.DataConns, 2)
 		c.write = func() error { return newLaneWriter(p, c).run(p.ctx) }

@@ -16,7 +16,7 @@
 //	Control  1                   votes, pre-votes, TimeoutNow, heartbeats, pings, small messages
 //	Data     Options.DataConns   AppendEntries; a replica's are always on the same one
 //	Bulk     on demand           InstallSnapshot, Call(Bulk); closed when idle
-//	Lane     on demand           parts of one Data connection's requests; see Lanes
+//	Lane     on demand           parts of a Data connection's requests, or of a Bulk one's replies; see Lanes
 //
 // Control and Data are kept dialled to every node of Resolver.Peers. Each
 // connection has a reader and a writer; the writer gathers all that is queued
@@ -91,13 +91,14 @@
 //
 // From feature level 9 on, the dialler of a Data connection adds lanes to it while the rate
 // times the round trip exceeds 1 MiB. A lane's hello has the slot of its connection.
-// The dialler then sends an id u64 that is not 0, and 128 KiB that the acceptor discards. The
+// The acceptor of a Bulk connection does the same for its replies, with the slot 255.
+// A lane's dialler then sends an id u64 that is not 0, and 128 KiB that the acceptor discards. The
 // acceptor answers with one byte, and sends nothing more.
 //
 //	section:  bytes u32, a lane id u64 for each chunk
 //
 // After this frame, so many bytes of whole frames come in chunks of 64 KiB, each over its lane.
-// The id 0 is the Data connection itself. A section without bytes and lanes says that the dialler
+// The id 0 is the connection itself. A section without bytes and lanes says that its sender
 // has closed all lanes. A lane that fails breaks its connection, which closes the others.
 //
 // # Memory

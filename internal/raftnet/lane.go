@@ -11,11 +11,11 @@ import (
 )
 
 // TCP keeps no more in flight than its send buffer holds, which Linux limits to 4 MiB. On a long link, a
-// Data connection therefore opens lanes: further TCP connections that carry parts of its byte stream.
+// Data or Bulk connection therefore opens lanes: further TCP connections that carry parts of its byte stream.
 // The stream keeps its order, and breaks as a whole. doc.go has the format, and docs/adr/0089 the reasons.
 
 const (
-	// maxLanes includes the Data connection itself, which is the lane with the id 0.
+	// maxLanes includes the connection itself, which is the lane with the id 0.
 	maxLanes = 16
 	// laneBytes in flight are a reason for more lanes. That is well below what the kernel allows, so a
 	// connection at its limit shows it.
@@ -23,6 +23,8 @@ const (
 	// A section is a batch of whole frames, in chunks of chunkBytes. Only the last one may be smaller.
 	chunkBytes = 64 << 10
 	maxChunks  = (MaxPayload + maxBatchBytes) / chunkBytes
+	// bulkSlot stands in a lane's hello for the Bulk connection that the lane's acceptor has dialled.
+	bulkSlot = 255
 	// warmUpBytes open TCP's windows until a new lane carries a chunk in one round trip.
 	warmUpBytes = 2 * chunkBytes
 )
@@ -72,9 +74,13 @@ func (c *conn) closeLanes() {
 	}
 }
 
-// dialLane opens a lane for a Data connection, which owns it afterwards.
+// dialLane opens a lane for a connection, which owns it afterwards.
 func (p *peer) dialLane(ctx context.Context, c *conn, id uint64) (net.Conn, error) {
-	nc, _, err := p.connect(ctx, Lane, c.slot)
+	slot := c.slot
+	if c.class == Bulk {
+		slot = bulkSlot
+	}
+	nc, _, err := p.connect(ctx, Lane, slot)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +105,7 @@ func offerLane(nc net.Conn, id uint64) error {
 	return err
 }
 
-// acceptLane hands a lane to the Data connection that its hello names, or closes it.
+// acceptLane hands a lane to the connection that its hello names, or closes it.
 func (n *Net) acceptLane(nc net.Conn, h hello) {
 	err := n.joinLane(nc, h)
 	if err != nil {
@@ -109,9 +115,15 @@ func (n *Net) acceptLane(nc net.Conn, h hello) {
 }
 
 func (n *Net) joinLane(nc net.Conn, h hello) error {
-	c := n.acceptedData(h)
+	c, in := n.acceptedData(h), io.Reader(nc)
+	if h.slot == bulkSlot {
+		c = n.dialledBulk(h)
+	}
 	if c == nil {
-		return errors.New("its Data connection is gone")
+		return errors.New("its connection is gone")
+	}
+	if c.class == Data {
+		in = newDataReader(&server{n: n, c: c}, nc)
 	}
 	var id [8]byte
 	err := n.bounded(n.ctx, nc, func() error {
@@ -124,8 +136,7 @@ func (n *Net) joinLane(nc net.Conn, h hello) error {
 	if err != nil {
 		return err
 	}
-	l := lane{nc: nc, in: newDataReader(&server{n: n, c: c}, nc)}
-	if err := c.addLane(binary.BigEndian.Uint64(id[:]), l); err != nil {
+	if err := c.addLane(binary.BigEndian.Uint64(id[:]), lane{nc: nc, in: in}); err != nil {
 		return err
 	}
 	_, err = nc.Write([]byte{0})
@@ -142,6 +153,19 @@ func (n *Net) acceptedData(h hello) *conn {
 		}
 	}
 	return nil
+}
+
+func (n *Net) dialledBulk(h hello) *conn {
+	p, known := n.knownPeer(h.from.NodeID)
+	if !known {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.bulk == nil || p.bulk.incarnation != h.from.Incarnation {
+		return nil
+	}
+	return p.bulk
 }
 
 // bounded runs a step that uses nc, and interrupts it after DataTimeout or when ctx ends.

@@ -47,11 +47,14 @@ func overLongLink(t *testing.T, level int, test func(*longLink)) {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(l.noise)
 		l.network.Set(simnet.Rule{Delay: 10 * time.Millisecond}, simnet.Host(1).To(2))
 		l.network.Set(simnet.Rule{Delay: 110 * time.Millisecond}, simnet.Host(2).To(1))
-		var follower *Transport
-		_, l.from, l.to, l.leader, follower = pair(t, l.attach)
+		d := newDirectory(t)
+		l.from, l.to = openNode(t, d, 1, l.attach), openNode(t, d, 2, l.attach)
 		l.from.SetLevel(level)
-		respond(t, follower, l.check)
-		time.Sleep(time.Second) // the Data connections follow the Control one
+		l.from.Handle(FirstUserKind, func(int32, []byte) ([]byte, error) { return l.noise, nil })
+		expect.NoError(t, l.from.Start(), l.to.Start())
+		l.leader = openGroup(t, l.from, replica(1, 1))
+		respond(t, openGroup(t, l.to, replica(1, 2)), l.check)
+		time.Sleep(2 * time.Second) // the Data connections follow the Control one
 		test(l)
 	})
 }
@@ -190,6 +193,42 @@ func TestBrokenLaneBreaksItsConnection(t *testing.T) {
 		time.Sleep(time.Second)
 		expect.That(l.lanes()).Is(l.t, 0, 0)
 		l.mustSend(20)
+	})
+}
+
+func TestQueueIsNotTakenForDistance(t *testing.T) {
+	overLongLink(t, 0, func(l *longLink) {
+		roundTrip := func() time.Duration { return l.from.LongestRoundTrip().Round(20 * time.Millisecond) }
+		l.mustSend(4)
+		l.network.Set(simnet.Rule{Delay: 290 * time.Millisecond}, simnet.Host(2).To(1))
+		for range 20 {
+			l.mustSend(4)
+		}
+		expect.That(roundTrip()).Is(l.t, 120*time.Millisecond)
+		time.Sleep(10 * time.Second)
+		expect.That(roundTrip()).Is(l.t, 300*time.Millisecond)
+	})
+}
+
+func TestBulkRepliesUseLanes(t *testing.T) {
+	overLongLink(t, featurelevel.Lanes, func(l *longLink) {
+		var rate float64
+		for range 8 {
+			began := time.Now()
+			var calls sync.WaitGroup
+			for range 32 {
+				calls.Go(func() {
+					if got, err := l.to.Call(l.t.Context(), 1, Bulk, FirstUserKind, nil); err != nil || !bytes.Equal(got, l.noise) {
+						l.t.Errorf("got %d bytes, %v", len(got), err)
+					}
+				})
+			}
+			calls.Wait()
+			rate = 32 << 20 / time.Since(began).Seconds()
+		}
+		if rate < 3*oneConnection {
+			l.t.Errorf("%.0f MiB/s", rate/(1<<20))
+		}
 	})
 }
 

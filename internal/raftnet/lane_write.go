@@ -16,8 +16,8 @@ const (
 	meterBytes = 4 << 20
 )
 
-// A laneWriter writes the frames of a dialled Data connection. It keeps as many lanes as the rate and
-// the round trip need. It belongs to the connection's writeLoop.
+// A laneWriter writes the frames of a dialled Data connection, or of an accepted Bulk one. It keeps as many
+// lanes as the rate and the round trip need. It belongs to the connection's writeLoop.
 type laneWriter struct {
 	p      *peer
 	c      *conn
@@ -70,7 +70,8 @@ func (w *laneWriter) write(ctx context.Context, batch []*frame) error {
 	return w.writeSection(cutChunks(batch))
 }
 
-// adapt opens lanes, or closes them all. The connection's probes see to it that it runs every second.
+// adapt opens lanes, or closes them all. A Data connection's probes make it run every second, and an idle
+// Bulk connection is closed with its lanes.
 func (w *laneWriter) adapt(ctx context.Context, now time.Time) error {
 	w.takeDialled(now)
 	roundTrip := w.p.roundTrip.Load()

@@ -10,6 +10,7 @@ import (
 // delays are measured at each tick.
 type delays struct {
 	rtt, disk atomic.Int64
+	farthest  atomic.Int64 // see LongestRoundTrip
 	late      atomic.Int64 // moving average of how late ticks run
 }
 
@@ -18,16 +19,18 @@ const slackSteps = 4
 
 // measure is called by ticks, which runs so much later than it was due.
 func (n *Net) measure(late time.Duration) {
-	var rtt time.Duration
+	var rtt, farthest time.Duration
 	for _, p := range n.allPeers() {
 		p.mu.Lock()
 		if p.up {
 			rtt = max(rtt, min(p.rtt, slowMost))
+			farthest = max(farthest, p.roundTrip.Load())
 		}
 		p.mu.Unlock()
 	}
 	d := &n.delays
 	d.rtt.Store(int64(rtt))
+	d.farthest.Store(int64(farthest))
 	d.disk.Store(int64(n.opts.DiskDelay()))
 	mean := d.late.Load()
 	d.late.Store(mean + (int64(min(late, slowMost))-mean)/16)
@@ -41,6 +44,35 @@ func (n *Net) Delay() time.Duration { return time.Duration(n.delays.rtt.Load()) 
 func (n *Net) Slack() time.Duration {
 	return slackSteps * time.Duration(n.delays.rtt.Load()+n.delays.disk.Load())
 }
+
+// loadTime is when a node last sent or received so much at once that pings may queue behind it.
+type loadTime struct{ at atomic.Pointer[time.Time] }
+
+// note does nothing on a nil loadTime.
+func (l *loadTime) note(bytes int) {
+	if l != nil && bytes >= chunkBytes {
+		l.at.Store(new(time.Now()))
+	}
+}
+
+// recent reports whether a queue may be left of it.
+func (l *loadTime) recent(now time.Time) bool {
+	const drained = 5 * time.Second
+	at := l.at.Load()
+	return at != nil && now.Sub(*at) < drained
+}
+
+// noteRoundTripLocked does not take the queue of a saturated link for distance.
+func (p *peer) noteRoundTripLocked(took time.Duration, now time.Time) {
+	if p.n.loaded.recent(now) {
+		p.roundTrip.NoteLoaded(took)
+	} else {
+		p.roundTrip.Note(took)
+	}
+}
+
+// LongestRoundTrip is the longest RoundTrip to a peer that is up.
+func (n *Net) LongestRoundTrip() time.Duration { return time.Duration(n.delays.farthest.Load()) }
 
 // RoundTrip returns the time of a ping to a peer that did not queue, and whether the peer is up.
 func (n *Net) RoundTrip(node int32) (roundTrip time.Duration, up bool) {

@@ -26,6 +26,7 @@ type Net struct {
 	level   atomic.Int32 // the cluster's
 	lost    atomic.Int64 // when a peer was last lost, since epoch; 0: none was
 	delays  delays
+	loaded  loadTime
 
 	handlers     [256]func(from int32, payload []byte) ([]byte, error) // fixed by Start
 	waitingKinds [256]bool                                             // see HandleWaiting; fixed after Start

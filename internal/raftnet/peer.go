@@ -148,7 +148,7 @@ func (p *peer) ponged(rtt time.Duration) {
 	p.pong, p.quietFrom = now, now
 	p.slowest.note(rtt, now)
 	p.rtt = rtt
-	p.roundTrip.Note(min(rtt, slowMost))
+	p.noteRoundTripLocked(min(rtt, slowMost), now)
 	rise := !p.up && !p.closed && p.slots[0].cur != nil
 	if rise {
 		p.up = true

@@ -85,7 +85,8 @@ type Config struct {
 	// taken, so that the log can be released (default 64 MiB).
 	SnapshotBytes int64
 	// TrailingBytes of the log are kept behind a snapshot for followers that
-	// are a little behind, besides what followers that are up still lack (default 16 MiB).
+	// are a little behind (default 16 MiB). With slow disks or long links, the newest eighth of the
+	// write-ahead log is kept too.
 	TrailingBytes int64
 	// WALFileSize and WALSizeLimit are those of the write-ahead log, in bytes
 	// (default 64 MiB and 1 GiB).

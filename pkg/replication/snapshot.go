@@ -247,6 +247,10 @@ func (h *Host) dueSnapshots() []*Group {
 	}
 	groups := h.Groups()
 	base, pinning := h.snapshotLimit(len(groups), weightOf(groups))
+	reserve := int64(0)
+	if base == h.cfg.SnapshotBytes { // the log has room
+		reserve = h.windowReserve()
+	}
 	for _, g := range groups {
 		if g.raft == nil || g.Stopped() != nil {
 			continue
@@ -261,9 +265,7 @@ func (h *Host) dueSnapshots() []*Group {
 		var bytes int64 // raft itself limits the other stores, by their number of entries
 		if s, ok := g.store.(sized); ok {
 			_, bytes = s.Size()
-			if bytes > limit {
-				bytes -= g.awaitedBytes(s) // a snapshot would keep them
-			}
+			limit += reserve
 		} else if h.cfg.Space != nil {
 			bytes, limit = g.credits.written.Load()-g.snapshotAt.Load(), min(limit, 2*h.logShare())
 		}
@@ -385,8 +387,8 @@ func (g *Group) reload(change func(*raft.ReloadableConfig)) error {
 	return g.raft.ReloadConfig(c)
 }
 
-// trailing is the number of entries whose bytes fit into TrailingBytes and awaitedBytes, or into
-// the group's share of the log if that is less, without those that are outlived.
+// trailing is the number of entries whose bytes fit into TrailingBytes, or into the group's share of the
+// log if that is less, and into windowReserve, without those that are outlived.
 func (g *Group) trailing(s sized) uint64 {
 	if g.host.tight.Load() {
 		if last, err := g.store.LastIndex(); err == nil && s.BytesFrom(last) > leastSnapshot {
@@ -394,33 +396,24 @@ func (g *Group) trailing(s sized) uint64 {
 		}
 		return g.newestWithin(s, leastSnapshot)
 	}
-	n := g.newestWithin(s, min(g.host.cfg.TrailingBytes+g.awaitedBytes(s), g.host.logShare()))
+	n := g.newestWithin(s, min(g.host.cfg.TrailingBytes, g.host.logShare())+g.host.windowReserve())
 	if old := g.outlived(g.host.walLimit() / 8); old > 0 {
 		n = min(n, max(g.raft.LastIndex()-old, 1))
 	}
 	return n
 }
 
-// awaitedBytes is how much of a leader's log its followers have yet to acknowledge. With an open Window,
-// one that is a moment late lacks more than TrailingBytes, and should not need segments for that. Followers
-// that are down, refuse entries or lack more than the group's share of the log do not count.
-func (g *Group) awaitedBytes(s sized) (bytes int64) {
-	first, err := g.store.FirstIndex()
-	if err != nil || !g.ahead.leads() {
+// slowPath is the round trip, plus commitWrites small writes, from which a Window can exceed TrailingBytes.
+const slowPath = 20 * time.Millisecond
+
+// windowReserve is how much more of its log a replica keeps where windows open wide. A follower that is a moment
+// late should need no segments, neither from its leader nor from the next one. Entries that are outlived do
+// not stay, so all groups together keep no more than one does.
+func (h *Host) windowReserve() int64 {
+	if h.net == nil || h.net.LongestRoundTrip()+commitWrites*h.smallWriteTime() < slowPath {
 		return 0
 	}
-	share := g.host.logShare()
-	for id := range both(g.members()) {
-		f, known := g.trans.Follower(id)
-		_, up := g.roundTripTo(id)
-		if !known || !up || f.Refuses || f.Match+1 < first {
-			continue
-		}
-		if lacks := s.BytesFrom(f.Match + 1); lacks <= share {
-			bytes = max(bytes, lacks)
-		}
-	}
-	return bytes
+	return h.walLimit() / 8
 }
 
 // logShare is each group's part of an eighth of the log's limit.

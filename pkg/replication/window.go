@@ -22,8 +22,10 @@ const (
 	// commitWrites is how many writes in a row a commit can wait for on a follower: the one of its raft
 	// group that is under way, one of other raft groups, and its own.
 	commitWrites = 3
-	// maxQueueing is the longest that a window lets entries queue in order to keep disks and links busy.
-	maxQueueing = 150 * time.Millisecond
+	// A window lets entries queue for queueingFactor times an unloaded commit, and at most for maxQueueing.
+	// A disk then spends three quarters of its time on bytes, and the rest on fsyncs.
+	queueingFactor = 3
+	maxQueueing    = 150 * time.Millisecond
 	// windowShare is the part of Config.InboxBytes that all windows of a host may use beyond minBytes.
 	// A follower receives the windows of several leaders.
 	windowShare = 8
@@ -55,7 +57,7 @@ type commitPath interface {
 // unsent counts the entries that a leader has not sent yet.
 type unsent struct {
 	majority uint64          // to the nearest majority of the voters
-	all      uint64          // to the slowest follower that is up, also to one that catches up by segments
+	all      uint64          // to the slowest voter that takes entries
 	changed  <-chan struct{} // closed at the next send
 }
 
@@ -118,7 +120,7 @@ func (w *Window) open() (open bool, sent <-chan struct{}) {
 		return false, nil
 	}
 	backlog := w.path.unsent()
-	return backlog.all < maxUnsent, backlog.changed // an open window leaves no follower behind
+	return backlog.all < maxUnsent, backlog.changed // an open window does not outrun a voter that is in sync
 }
 
 // Enter counts an entry that is about to be proposed. The caller must pass the ticket to Leave.
@@ -158,7 +160,7 @@ func (w *Window) Leave(t Ticket, took time.Duration) {
 // of entries at most doubles or halves it, and only a window that was full grows.
 func (w *Window) adjustLocked(bytes int64, took time.Duration, filled bool) {
 	unloaded := w.path.unloadedCommit()
-	target := unloaded + min(unloaded, maxQueueing)
+	target := unloaded + min(queueingFactor*unloaded, maxQueueing)
 	change := max(float64(target)/float64(max(took, 1))-1, -0.5)
 	if change > 0 && !filled {
 		return

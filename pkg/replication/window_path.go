@@ -34,12 +34,21 @@ func (g *Group) unsent() unsent {
 	last := g.raft.LastIndex()
 	lacks := func(follower uint64) uint64 { return last - min(g.trans.Sent(follower), last) }
 	u.majority = ofMajority(g, lacks)
-	for id := range both(g.members()) {
-		if _, up := g.roundTripTo(id); up {
+	voters, _ := g.members()
+	for _, id := range voters {
+		if g.followsLog(id) {
 			u.all = max(u.all, lacks(id))
 		}
 	}
 	return u
+}
+
+// followsLog reports whether a follower takes entries. For one that needs segments, ease decides
+// whether producers slow down.
+func (g *Group) followsLog(follower uint64) bool {
+	f, answered := g.trans.Follower(follower)
+	_, up := g.roundTripTo(follower)
+	return answered && up && !f.Refuses && !g.isStaging(follower)
 }
 
 // ofMajority returns the lowest cost with which the leader reaches a majority of the voters. Its own is zero.

@@ -72,7 +72,7 @@ func TestWindowOpensOnSlowDisks(t *testing.T) {
 		}
 		h.propose(numbers(0, 20)...)
 		most, longest := burst(t, g, 300, largeEntry)
-		if most <= minBytes/largeEntry || longest > 6*fsync {
+		if most <= minBytes/largeEntry || longest > 11*fsync {
 			t.Errorf("%d entries were in flight, and the longest commit took %v", most, longest)
 		}
 		equal(t, g.host.windows.used.Load(), 0)
@@ -95,23 +95,38 @@ func TestUnloadedCommitIsThatOfTheNearestMajority(t *testing.T) {
 	})
 }
 
-func TestSnapshotKeepsWhatALateFollowerLacks(t *testing.T) {
-	running(t, 3, func(t *testing.T, h *hosts) {
-		disks := h.slowDisks()
-		g := h.lead(keepingNothing)
-		next := g.raft.LastIndex() + 1
-		disks[3].Set(time.Second)
-		for range 8 {
-			h.propose(strings.Repeat("x", int(g.host.cfg.TrailingBytes)/2))
-		}
-		must(t, g.Snapshot())
-		equal(t, g.logReaches(next), true)
+// Followers keep them too, because one of them may lead next.
+func TestSlowPathKeepsMoreEntries(t *testing.T) {
+	for fsync, want := range map[time.Duration]bool{0: false, 10 * time.Millisecond: true} {
+		running(t, 3, func(t *testing.T, h *hosts) {
+			disks := h.slowDisks()
+			g := h.lead(keepingNothing)
+			for _, disk := range disks {
+				disk.Set(fsync)
+			}
+			h.propose(numbers(0, 20)...)
+			next := g.raft.LastIndex() + 1
+			for range 8 {
+				h.propose(strings.Repeat("x", int(g.host.cfg.TrailingBytes)/2))
+			}
+			pass(time.Second)
+			for _, disk := range disks {
+				disk.Set(0)
+			}
+			for _, replica := range h.group {
+				equal(t, replica.trailing(replica.store.(sized)) >= replica.raft.LastIndex()-next, want)
+			}
+		})
+	}
+}
 
-		disks[3].Set(0)
+func TestOnlyFollowersOfTheLogHoldTheWindow(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		equal(t, tuple(g.followsLog(10), g.followsLog(20), g.followsLog(30)), tuple(false, true, true))
+		g.sendingTo.Store(uint64(20), true)
 		h.stop(3)
 		pass(2 * time.Second)
-		h.propose("b")
-		must(t, g.Snapshot())
-		equal(t, g.logReaches(next), false)
+		equal(t, tuple(g.followsLog(20), g.followsLog(30)), tuple(false, false))
 	})
 }

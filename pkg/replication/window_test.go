@@ -58,11 +58,11 @@ func TestWindowFollowsRateAndDelay(t *testing.T) {
 	}{
 		"quick":              {pipePath{delay: 1 * ms, rate: 200e6}, 27 * ms, minEntries},
 		"limited bandwidth":  {pipePath{delay: 5 * ms, rate: 20e6}, 270 * ms, minEntries},
-		"slow fsync":         {pipePath{delay: 60 * ms, rate: 300e6}, 130 * ms, 40},
-		"long link":          {pipePath{delay: 120 * ms, rate: 200e6}, 260 * ms, 50},
-		"long, narrow link":  {pipePath{delay: 120 * ms, rate: 30e6}, 290 * ms, 8},
+		"slow fsync":         {pipePath{delay: 60 * ms, rate: 300e6}, 220 * ms, 66},
+		"long link":          {pipePath{delay: 120 * ms, rate: 200e6}, 290 * ms, 56},
+		"long, narrow link":  {pipePath{delay: 120 * ms, rate: 30e6}, 320 * ms, 9},
 		"very long link":     {pipePath{delay: 500 * ms, rate: 100e6}, 700 * ms, 66},
-		"gigabytes a second": {pipePath{delay: 5 * ms, rate: 3e9}, 11 * ms, 32},
+		"gigabytes a second": {pipePath{delay: 5 * ms, rate: 3e9}, 22 * ms, 62},
 	} {
 		memory := &windowMemory{limit: 1 << 30}
 		share, longest, most := c.path.saturate(newWindow(&c.path, memory), 20*time.Second)

@@ -17,3 +17,15 @@ func TestFloor(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestFloorDoesNotRiseUnderLoad(t *testing.T) {
+	var f Floor
+	var got []time.Duration
+	for _, sample := range []time.Duration{100, 500, 40} {
+		f.NoteLoaded(sample)
+		got = append(got, f.Load())
+	}
+	if want := []time.Duration{100, 100, 40}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -22,6 +22,8 @@ import (
 const (
 	// stagedAtOnce is how many partitions are fetched concurrently, to overlap round trips and syncs.
 	stagedAtOnce = 8
+	// longRoundTrip is the round trip from which a partition fetches more at once.
+	longRoundTrip = 10 * time.Millisecond
 	// maxStagedAge is how long the files of an unfinished snapshot transfer are kept.
 	maxStagedAge = 24 * time.Hour
 )
@@ -134,6 +136,7 @@ func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map
 	defer func() { ledger.Owe(-promised) }()
 	var mu sync.Mutex // guards promised, done and complete
 	complete := make(map[string][]seglog.SegmentInfo)
+	readBytes := s.readBytes(targets)
 	work, failed := errgroup.WithContext(context.Background())
 	work.SetLimit(stagedAtOnce)
 	for _, t := range targets {
@@ -165,7 +168,7 @@ func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map
 			progress(done, total)
 		}
 		work.Go(func() error {
-			live, err := s.fetchOne(t, pins[t.dir], read, report)
+			live, err := s.fetchOne(t, pins[t.dir], read, report, readBytes)
 			if live {
 				report(bytesOf(t.log), 0)
 				mu.Lock()
@@ -186,14 +189,36 @@ func (s *stager) fetchAll(ctx context.Context, partitions []*Partition, pins map
 	return nil
 }
 
+// readBytes is how much one partition fetches at once. Each read takes a round trip, so on a long link
+// a few large partitions share the buffers that stagedAtOnce of them would have.
+func (s *stager) readBytes(targets []stageTarget) int64 {
+	if s.cfg.Host == nil {
+		return seglog.StageBytes
+	}
+	return readBytesFor(targets, s.cfg.Host.Net().LongestRoundTrip())
+}
+
+func readBytesFor(targets []stageTarget, roundTrip time.Duration) int64 {
+	if roundTrip < longRoundTrip {
+		return seglog.StageBytes
+	}
+	large := 0
+	for _, t := range targets {
+		if bytesOf(t.log) > seglog.StageBytes {
+			large++
+		}
+	}
+	return seglog.StageBytes * int64(stagedAtOnce/min(max(large, 1), stagedAtOnce))
+}
+
 // fetchOne fetches one partition's segments. live is true if its log now holds them all, and no
 // staging directory is needed. pin is nil for a new or expired partition.
-func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (live bool, err error) {
+func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64), readBytes int64) (live bool, err error) {
 	if t.inPlace && pin != nil {
 		if slices.Equal(pin.State().Segments, t.log.Segments) {
 			return true, nil
 		}
-		if err := pin.StageEnd(t.log, fetch); err != nil || pin.Covers(t.log) {
+		if err := pin.StageEnd(t.log, fetch, readBytes); err != nil || pin.Covers(t.log) {
 			return err == nil, err
 		}
 	}
@@ -208,7 +233,7 @@ func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, pr
 			}
 		}
 	}
-	return false, s.cfg.Segments.Writer.Stage(fsys, stagedDir(t.dir), t.log, pin, fetch, progress)
+	return false, s.cfg.Segments.Writer.Stage(fsys, stagedDir(t.dir), t.log, pin, fetch, progress, readBytes)
 }
 
 func bytesOf(st seglog.State) (bytes int64) {

@@ -152,13 +152,15 @@ func TestUndecodableBatchIsKept(t *testing.T) {
 
 func TestLostStagedSegmentIsFetchedAgain(t *testing.T) {
 	r, pin, name := newRig(t, 1), newRig(t, 6).Pin(), "staged/"+logName(0)
-	stage := func(budget int) error { return r.w.Stage(r.disk, "staged", pin.st, nil, cutOff(pin, budget), nil) }
+	stage := func(budget int) error {
+		return r.w.Stage(r.disk, "staged", pin.st, nil, cutOff(pin, budget), nil, StageBytes)
+	}
 	expect.NoError(t, stage(600), vfs.WriteFileAtomic(r.disk, name, rigBytes(t, 0, 5)))
 	wantDamage(t, Adopt(r.disk, "log", "staged", pin.st))
 	expect.NoError(t, stage(0), Staged(r.disk, "log", "staged", pin.st), r.disk.Remove(name))
 	expect.That(Staged(r.disk, "log", "staged", pin.st), Adopt(r.disk, "log", "staged", pin.st), r.files("staged", readyName) == nil).Is(t, ErrNotStaged, ErrNotStaged, true)
 	for _, n := range []int{-1, 401} {
-		expect.That(r.w.Stage(r.disk, "staged", pin.st, nil, func(int64, []byte, int64) (int, error) { return n, nil }, nil)).Is(t, expect.Error)
+		expect.That(r.w.Stage(r.disk, "staged", pin.st, nil, func(int64, []byte, int64) (int, error) { return n, nil }, nil, StageBytes)).Is(t, expect.Error)
 	}
 	expect.NoError(t, stage(400))
 	sameFiles(t, r.disk, "staged", pin)

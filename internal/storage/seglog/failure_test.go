@@ -150,7 +150,7 @@ func TestPlaceholderWithFailures(t *testing.T) {
 		*r.opts.StandIn = 4
 		r.crash(st)
 		wantDamage(t, errOf(r.Read(4, 1000, true, 6)))
-		expect.NoError(t, r.Pin().StageEnd(newRig(t, 7).State(), cutOff(nil, 0)))
+		expect.NoError(t, r.Pin().StageEnd(newRig(t, 7).State(), cutOff(nil, 0), StageBytes))
 		r.add(3)
 		expect.That(r.SyncTo(r.State()), readFileOf(t, d, "log/"+logName(4))).Is(t, nil, append(make([]byte, 200), rigBytes(t, 6, 8)...))
 	})
@@ -178,12 +178,12 @@ func TestStageWithFailures(t *testing.T) {
 		testdisk.Sweep(t, func(t *testing.T, d *testdisk.Disk) {
 			r := rigOn(t, d, 6)
 			if earlier > 0 {
-				_ = r.w.Stage(d, "staged", st, r.Pin(), cutOff(pin, earlier), nil)
+				_ = r.w.Stage(d, "staged", st, r.Pin(), cutOff(pin, earlier), nil, StageBytes)
 			}
 			var progress []int64
 			stage := func() error {
 				progress = nil
-				return r.w.Stage(d, "staged", st, r.Pin(), pin.ReadAt, func(done, total int64) { progress = append(progress, done*100/total) })
+				return r.w.Stage(d, "staged", st, r.Pin(), pin.ReadAt, func(done, total int64) { progress = append(progress, done*100/total) }, StageBytes)
 			}
 			if !d.Try(t, "^free|^stat staged$", stage) {
 				expect.NoError(t, stage())
@@ -201,7 +201,7 @@ func TestAdoptWithFailures(t *testing.T) {
 	pin := newRig(t, 6).Pin()
 	testdisk.Sweep(t, func(t *testing.T, d *testdisk.Disk) {
 		r := rigOn(t, d, 10)
-		expect.NoError(t, r.w.Stage(d, "staged", pin.st, r.Pin(), pin.ReadAt, nil), r.Close())
+		expect.NoError(t, r.w.Stage(d, "staged", pin.st, r.Pin(), pin.ReadAt, nil, StageBytes), r.Close())
 		if d.Try(t, "", func() error {
 			_, ok, err := StagedNext(d, "staged")
 			expect.That(ok).Is(t, err == nil)
@@ -218,7 +218,7 @@ func TestStageEndWithFailures(t *testing.T) {
 	testdisk.Sweep(t, func(t *testing.T, d *testdisk.Disk) {
 		r := rigOn(t, d, 5)
 		pin := r.Pin()
-		if !d.Try(t, "^open|^free", func() error { return pin.StageEnd(leader.st, leader.ReadAt) }) {
+		if !d.Try(t, "^open|^free", func() error { return pin.StageEnd(leader.st, leader.ReadAt, StageBytes) }) {
 			syncs := d.Count("^sync")
 			expect.That(pin.Covers(leader.st), r.fatal.Load()).Is(t, false, syncs)
 		} else if pin.Covers(leader.st) {

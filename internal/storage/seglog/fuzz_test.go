@@ -164,7 +164,7 @@ func FuzzStage(f *testing.F) {
 			return copy(p[:min(len(p), int(piece)+1)], sent[off:]), nil
 		}
 		right := size == int64(len(sent)) && crc == 0 && last >= 0 && last < math.MaxInt64 && size >= record.BatchHeaderLen
-		if err := w.Stage(mem, "d", st, nil, fetch, nil); err != nil {
+		if err := w.Stage(mem, "d", st, nil, fetch, nil, StageBytes); err != nil {
 			if right {
 				t.Fatalf("what was sent is what was wanted: %v", err)
 			}

@@ -87,7 +87,7 @@ func fetchIntact(fsys vfs.FS, ledger *diskspace.Ledger, aside string, info Segme
 	if err != nil {
 		return "", err
 	}
-	s := stager{fs: fsys, dir: aside, fetch: fetch, ledger: ledger, buf: make([]byte, stageBytes)}
+	s := stager{fs: fsys, dir: aside, fetch: fetch, ledger: ledger, buf: make([]byte, StageBytes)}
 	have, err := f.Size()
 	if err = errors.Join(err, ledger.Fits(info.Bytes-have)); err == nil {
 		err = s.fill(f, info)
@@ -191,7 +191,7 @@ func copyFile(fsys vfs.FS, from vfs.File, name string, size int64) error {
 
 // salvage copies what can be read, page by page once something can't; the rest is zeros.
 func salvage(to, from vfs.File, size int64) error {
-	buf := make([]byte, min(stageBytes, size))
+	buf := make([]byte, min(StageBytes, size))
 	for pos := int64(0); pos < size; {
 		p := buf[:min(int64(len(buf)), size-pos)]
 		if n, err := from.ReadAt(p, pos); n < len(p) {
@@ -213,7 +213,7 @@ func salvage(to, from vfs.File, size int64) error {
 }
 
 func copyBytes(to, from vfs.File, size int64) error {
-	buf := make([]byte, min(stageBytes, size))
+	buf := make([]byte, min(StageBytes, size))
 	for pos := int64(0); pos < size; {
 		p := buf[:min(int64(len(buf)), size-pos)]
 		if n, err := from.ReadAt(p, pos); n < len(p) {

@@ -92,7 +92,7 @@ func (c *compaction) fetchSegment(info SegmentInfo, generation int64, fetch Fetc
 		}
 		return fetch(base, p, off)
 	}
-	stage := stager{fs: l.fs, dir: l.dir, fetch: ended, ledger: l.w.ledger, buf: make([]byte, stageBytes)}
+	stage := stager{fs: l.fs, dir: l.dir, fetch: ended, ledger: l.w.ledger, buf: make([]byte, StageBytes)}
 	err = stage.fill(f, info)
 	if err == nil {
 		err = f.Sync()

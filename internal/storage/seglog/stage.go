@@ -15,7 +15,8 @@ import (
 const (
 	readyName  = "READY"
 	readyBytes = 4096 // a READY that is longer is none
-	stageBytes = 4 << 20
+	// StageBytes is how much is usually fetched at once.
+	StageBytes = 4 << 20
 )
 
 // ready is the content of READY.
@@ -39,8 +40,8 @@ type Fetch func(base int64, p []byte, off int64) (int, error)
 // in a log's place, and returns when that and a marker that says so are durable.
 // What the log behind have (nil: none) has of it is not fetched: sealed segments
 // that are the same stay where they are, which have must go on pinning until
-// Adopt; a prefix of another one is copied. The rest comes through fetch.
-// progress (nil: nobody) is told how many bytes of st are there.
+// Adopt; a prefix of another one is copied. The rest comes through fetch, up to
+// readBytes at once. progress (nil: nobody) is told how many bytes of st are there.
 //
 // It may be called again after an error or crash, for another State too, and
 // goes on where it was: what was completed and verified is listed in a file, what
@@ -48,8 +49,8 @@ type Fetch func(base int64, p []byte, off int64) (int, error)
 // A segment that was resumed or copied and does not match is fetched anew, so bytes
 // of two States never mix.
 // One call at a time for a dir.
-func (w *Writer) Stage(fsys vfs.FS, dir string, st State, have *Pin, fetch Fetch, progress func(done, total int64)) error {
-	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, progress: progress, ledger: w.ledger}
+func (w *Writer) Stage(fsys vfs.FS, dir string, st State, have *Pin, fetch Fetch, progress func(done, total int64), readBytes int64) error {
+	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, readBytes: readBytes, progress: progress, ledger: w.ledger}
 	if err := s.stage(st); err != nil {
 		return fmt.Errorf("stage segments in %s: %w", dir, err)
 	}
@@ -57,13 +58,14 @@ func (w *Writer) Stage(fsys vfs.FS, dir string, st State, have *Pin, fetch Fetch
 }
 
 type stager struct {
-	fs       vfs.FS
-	dir      string
-	pin      *Pin // may be nil
-	fetch    Fetch
-	progress func(done, total int64)
-	ledger   *diskspace.Ledger // may be nil
-	buf      []byte
+	fs        vfs.FS
+	dir       string
+	pin       *Pin // may be nil
+	fetch     Fetch
+	progress  func(done, total int64)
+	ledger    *diskspace.Ledger // may be nil
+	readBytes int64             // the most that stage makes buf
+	buf       []byte
 
 	list        stagedList
 	durable     map[segmentKey]SegmentInfo // the beginnings that an earlier call has listed
@@ -92,7 +94,7 @@ func (s *stager) stage(st State) error {
 	for _, info := range st.Segments {
 		s.total += info.Bytes
 	}
-	buf := sizedBuffer(min(max(s.total, 1), stageBytes))
+	buf := sizedBuffer(min(max(s.total, 1), s.readBytes))
 	defer putBuffer(buf)
 	s.buf = *buf
 	if done, err := s.complete(st, marker); err != nil || done {

@@ -14,7 +14,7 @@ import (
 // does not know of them.
 //
 // The pin's State must be durable. StageEnd does nothing where the segments do not fit together.
-func (p *Pin) StageEnd(st State, fetch Fetch) error {
+func (p *Pin) StageEnd(st State, fetch Fetch, readBytes int64) error {
 	defer p.log.tell()
 	if len(p.st.Segments) == 0 || p.st.Sealed {
 		return nil
@@ -34,7 +34,7 @@ func (p *Pin) StageEnd(st State, fetch Fetch) error {
 	if err != nil {
 		return nil // Stage fetches all of it
 	}
-	fits, err := l.writeEnd(endFile{f, seg}, have, want, fetch)
+	fits, err := l.writeEnd(endFile{f, seg}, have, want, fetch, readBytes)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("stage the end of segment %d in %s: %w", have.Base, l.dir, err)
 	}
@@ -47,7 +47,7 @@ func (p *Pin) StageEnd(st State, fetch Fetch) error {
 }
 
 // writeEnd reports whether the file is that of want now.
-func (l *Log) writeEnd(f endFile, have, want SegmentInfo, fetch Fetch) (bool, error) {
+func (l *Log) writeEnd(f endFile, have, want SegmentInfo, fetch Fetch, readBytes int64) (bool, error) {
 	size, err := f.Size()
 	if err != nil || size < have.Bytes || size > want.Bytes {
 		return false, err
@@ -55,7 +55,7 @@ func (l *Log) writeEnd(f endFile, have, want SegmentInfo, fetch Fetch) (bool, er
 	if have.Bytes == want.Bytes {
 		return have == want, nil
 	}
-	s := stager{ledger: l.w.ledger, buf: make([]byte, min(want.Bytes-have.Bytes, stageBytes))}
+	s := stager{ledger: l.w.ledger, buf: make([]byte, min(want.Bytes-have.Bytes, readBytes))}
 	crc, err := s.copy(f, func(b []byte, off int64) (int, error) { return fetch(want.Base, b, off) }, have.Bytes, want.Bytes, have.CRC)
 	if err != nil || crc != want.CRC {
 		return false, err

@@ -50,7 +50,7 @@ func TestStageEnd(t *testing.T) {
 				missing -= int64(len(b))
 				return leader.ReadAt(base, b, off)
 			}
-			if err := errors.Join(pin.StageEnd(want, fetch), pin.StageEnd(want, fetch)); err != nil || pin.Covers(want) != c.covers || c.covers && missing != 0 {
+			if err := errors.Join(pin.StageEnd(want, fetch, StageBytes), pin.StageEnd(want, fetch, StageBytes)); err != nil || pin.Covers(want) != c.covers || c.covers && missing != 0 {
 				t.Fatalf("covers %t, with %d bytes left to fetch: %v", pin.Covers(want), missing, err)
 			}
 			if c.covers {
@@ -74,7 +74,7 @@ func TestPreload(t *testing.T) {
 	err := opts.Writer.Stage(opts.FS, "p/staged", pin.State(), nil, func(base int64, b []byte, off int64) (int, error) {
 		missing -= int64(len(b))
 		return pin.ReadAt(base, b, off)
-	}, func(_, _ int64) {})
+	}, func(_, _ int64) {}, StageBytes)
 	if err != nil || missing != 0 {
 		t.Fatalf("fetched %d bytes too many: %v", -missing, err)
 	}

@@ -59,7 +59,7 @@ func TestStageChangesLeader(t *testing.T) {
 					mem.ArmCrash(1 + r.Int64N(60))
 				}
 				budget := r.IntN(60_000)
-				err := w.Stage(mem, "p/staged", pin.State(), have.Pin(), cutOff(pin, budget), nil)
+				err := w.Stage(mem, "p/staged", pin.State(), have.Pin(), cutOff(pin, budget), nil, StageBytes)
 				pin.Close()
 				if err != nil && !errors.Is(err, errCutOff) && !errors.Is(err, vfs.ErrCrashed) && !mem.Crashed() {
 					t.Fatal(err)
@@ -76,7 +76,7 @@ func TestStageChangesLeader(t *testing.T) {
 			defer pin.Close()
 			st := pin.State()
 			var done, total int64
-			err := w.Stage(mem, "p/staged", st, have.Pin(), pin.ReadAt, func(d, of int64) { done, total = d, of })
+			err := w.Stage(mem, "p/staged", st, have.Pin(), pin.ReadAt, func(d, of int64) { done, total = d, of }, StageBytes)
 			if err == nil {
 				err = Staged(mem, "p/log", "p/staged", st)
 			}
@@ -115,7 +115,7 @@ func TestStageLeavesNothingElse(t *testing.T) {
 	have, leader := logOf(t, w, mem, "one"), logOf(t, w, vfs.NewMem(), "two").Pin()
 	defer leader.Close()
 	st := leader.State()
-	err := errors.Join(w.Stage(mem, "p/staged", st, pinOf(have), leader.ReadAt, nil), have.Close(), Adopt(mem, "p/log", "p/staged", st))
+	err := errors.Join(w.Stage(mem, "p/staged", st, pinOf(have), leader.ReadAt, nil, StageBytes), have.Close(), Adopt(mem, "p/log", "p/staged", st))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,18 +132,18 @@ func TestStageReturnsToALeader(t *testing.T) {
 	defer second.Close()
 	for n := int64(1); ; n++ {
 		mem := dirs(t)
-		if err := w.Stage(mem, "p/staged", first.State(), nil, first.ReadAt, nil); err != nil {
+		if err := w.Stage(mem, "p/staged", first.State(), nil, first.ReadAt, nil, StageBytes); err != nil {
 			t.Fatal(err)
 		}
 		mem.ArmCrash(n)
-		if err := w.Stage(mem, "p/staged", second.State(), nil, second.ReadAt, nil); !mem.Crashed() {
+		if err := w.Stage(mem, "p/staged", second.State(), nil, second.ReadAt, nil, StageBytes); !mem.Crashed() {
 			if err != nil {
 				t.Fatal(err)
 			}
 			return
 		}
 		mem.Crash(nil)
-		if err := w.Stage(mem, "p/staged", first.State(), nil, first.ReadAt, nil); err != nil {
+		if err := w.Stage(mem, "p/staged", first.State(), nil, first.ReadAt, nil, StageBytes); err != nil {
 			t.Fatal(err)
 		}
 		if err := Adopt(mem, "p/log", "p/staged", first.State()); err != nil {
@@ -172,7 +172,7 @@ func TestStageFailedSyncs(t *testing.T) {
 					n, err := pin.ReadAt(base, p, off)
 					fetched += n
 					return n, err
-				}, nil)
+				}, nil, StageBytes)
 			}
 			err := stage()
 			if errors.Is(err, syscall.EIO) {
@@ -247,7 +247,7 @@ func TestStageLeavesSealedSegments(t *testing.T) {
 	}
 	have.SetStart(m.start)
 	live := have.Pin()
-	if err := w.Stage(mem, "p/staged", st, live, pin.ReadAt, nil); err != nil {
+	if err := w.Stage(mem, "p/staged", st, live, pin.ReadAt, nil, StageBytes); err != nil {
 		t.Fatal(err)
 	}
 	kept := 0

@@ -22,7 +22,7 @@ func TestSmallStageSyncsLittle(t *testing.T) {
 	pin := src.Pin()
 	defer pin.Close()
 	fsys, syncs := countSyncs(t)
-	if err := w.Stage(fsys, "p/staged", pin.State(), nil, pin.ReadAt, nil); err != nil {
+	if err := w.Stage(fsys, "p/staged", pin.State(), nil, pin.ReadAt, nil, StageBytes); err != nil {
 		t.Fatal(err)
 	}
 	if extra := *syncs - len(pin.State().Segments); extra > 4 {

@@ -64,7 +64,7 @@ func TestStageAdoptCrashes(t *testing.T) {
 		}
 		before := old.State()
 		mem.ArmCrash(n)
-		err := w.Stage(mem, "p/staged", st, pinOf(old), fetch, nil)
+		err := w.Stage(mem, "p/staged", st, pinOf(old), fetch, nil, StageBytes)
 		old.Close()
 		if err == nil {
 			err = Adopt(mem, "p/log", "p/staged", st)
@@ -79,7 +79,7 @@ func TestStageAdoptCrashes(t *testing.T) {
 		if err := Adopt(mem, "p/log", "p/staged", st); errors.Is(err, ErrNotStaged) {
 			again, err := Open(opts, before)
 			if err == nil { // it was still staging
-				if err := w.Stage(mem, "p/staged", st, pinOf(again), fetch, nil); err != nil {
+				if err := w.Stage(mem, "p/staged", st, pinOf(again), fetch, nil, StageBytes); err != nil {
 					t.Fatal(err)
 				}
 				again.Close()
@@ -114,7 +114,7 @@ func TestAdoptCrashes(t *testing.T) {
 		opts := Options{FS: mem, Dir: "p/log", Writer: w, SegmentBytes: 4000}
 		old := mustOpen(t, opts, State{})
 		fill(t, old, 5, 3)
-		err := errors.Join(old.SyncTo(old.State()), old.Close(), w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil))
+		err := errors.Join(old.SyncTo(old.State()), old.Close(), w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil, StageBytes))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,17 +152,17 @@ func TestStageHalfCrashes(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 5))
 			for range 3 {
 				mem.ArmCrash(1 + r.Int64N(30))
-				if w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil) == nil {
+				if w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil, StageBytes) == nil {
 					_ = Adopt(mem, "p/log", "p/staged", st)
 				}
 				mem.Crash(r)
 			}
-			err := w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil)
+			err := w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil, StageBytes)
 			if err == nil {
 				err = Adopt(mem, "p/log", "p/staged", st)
 			}
 			if errors.Is(err, ErrNotStaged) { // Mem lost a rename: stage again
-				if err = w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil); err == nil {
+				if err = w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil, StageBytes); err == nil {
 					err = Adopt(mem, "p/log", "p/staged", st)
 				}
 			}
@@ -200,7 +200,7 @@ func TestStageCopiesAndResumes(t *testing.T) {
 	calls := 0
 	for budget = 1000; ; budget = 1000 {
 		calls++
-		err := w.Stage(mem, "p/staged", st, nil, fetch, nil)
+		err := w.Stage(mem, "p/staged", st, nil, fetch, nil, StageBytes)
 		if err == nil {
 			break
 		}
@@ -212,7 +212,7 @@ func TestStageCopiesAndResumes(t *testing.T) {
 		t.Fatalf("fetched %d bytes of %d in %d calls", fetched, total, calls)
 	}
 	budget = 1
-	if err := w.Stage(mem, "p/staged", st, nil, fetch, nil); err != nil || budget != 1 {
+	if err := w.Stage(mem, "p/staged", st, nil, fetch, nil, StageBytes); err != nil || budget != 1 {
 		t.Fatal("staged what was staged")
 	}
 
@@ -224,7 +224,7 @@ func TestStageCopiesAndResumes(t *testing.T) {
 		}
 	}
 	mem, fetched, budget = dirs(t), 0, math.MaxInt64
-	if err := w.Stage(mem, "p/staged", st, pinOf(have), fetch, nil); err != nil {
+	if err := w.Stage(mem, "p/staged", st, pinOf(have), fetch, nil, StageBytes); err != nil {
 		t.Fatal(err)
 	}
 	if want, _ := m.read(m.batches[len(m.batches)-7].base(), math.MaxInt64); fetched != int64(len(want)) {
@@ -247,7 +247,7 @@ func TestStageOverUnreadable(t *testing.T) {
 		return nil
 	})
 	for _, fsys := range []vfs.FS{mem, bad} {
-		if err := w.Stage(fsys, "p/staged", st, nil, pin.ReadAt, nil); err != nil {
+		if err := w.Stage(fsys, "p/staged", st, nil, pin.ReadAt, nil, StageBytes); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -268,14 +268,14 @@ func TestStageRefuses(t *testing.T) {
 		p[0] ^= 1
 		return n, err
 	}
-	wantDamage(t, w.Stage(mem, "p/staged", st, nil, bad, nil))
-	if err := w.Stage(mem, "p/staged", st, nil, func(int64, []byte, int64) (int, error) { return 0, nil }, nil); !errors.Is(err, io.ErrNoProgress) {
+	wantDamage(t, w.Stage(mem, "p/staged", st, nil, bad, nil, StageBytes))
+	if err := w.Stage(mem, "p/staged", st, nil, func(int64, []byte, int64) (int, error) { return 0, nil }, nil, StageBytes); !errors.Is(err, io.ErrNoProgress) {
 		t.Fatal(err)
 	}
 	if err := Adopt(mem, "p/log", "p/staged", st); !errors.Is(err, ErrNotStaged) {
 		t.Fatal(err)
 	}
-	if err := w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil); err != nil {
+	if err := w.Stage(mem, "p/staged", st, nil, pin.ReadAt, nil, StageBytes); err != nil {
 		t.Fatal(err)
 	}
 	other := st

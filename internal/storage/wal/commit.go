@@ -71,6 +71,7 @@ func (c *committer) run() {
 		} else {
 			_ = c.commit(reqs) // has answered
 			c.pace.wrote(time.Since(began))
+			c.pace.small = l.SmallWriteTime()
 			if purge {
 				c.purge()
 			}
@@ -469,7 +470,7 @@ func (c *committer) advance(r *request) error {
 	if err != nil {
 		return l.fail("begin the next file", err)
 	}
-	l.speed.note(pageSize, time.Since(began)) // under heavy load, this is the only small write
+	l.speed.small.NoteLoaded(time.Since(began)) // under heavy load, this is the only small write
 	l.Resize()
 	l.mu.Lock()
 	f.begun = true

@@ -15,6 +15,7 @@ type pace struct {
 	seen   int           // groups in this window
 	active int           // groups in the one before
 	took   time.Duration // a write and its sync, of late
+	small  time.Duration // see Log.SmallWriteTime
 }
 
 const (
@@ -25,26 +26,30 @@ const (
 	paceEnoughOf = 2  // of the active groups one in so many has come: no need to wait
 
 	// What a write sets off, here or on a peer, arrives a moment after it. Where writes take
-	// slowWrite or more, the next one waits for that, which would otherwise take twice as long.
+	// slowWrite or more, or even small ones take slowSync, the next one waits for that, which would
+	// otherwise take twice as long.
 	slowWrite     = 100 * time.Millisecond
+	slowSync      = 10 * time.Millisecond
 	slowShare     = 20
 	maxSlowGather = 30 * time.Millisecond
 )
 
 // worth says whether more than the n requests that wait are to be expected.
-func (p *pace) worth(n int) bool { return n < p.active/paceEnoughOf || p.took >= slowWrite }
+func (p *pace) worth(n int) bool { return n < p.active/paceEnoughOf || p.slow() }
+
+func (p *pace) slow() bool { return p.took >= slowWrite || p.small >= slowSync }
 
 // gather is how long to wait for them. A disk that is busy makes everybody wait anyway:
 // with many groups as long again as a write takes costs little and saves it work. With
 // few it is 0.
 func (p *pace) gather() time.Duration {
-	if p.took >= slowWrite {
+	switch {
+	case p.active >= paceFrom && p.took < slowWrite:
+		return min(max(p.took, minGather), maxGather)
+	case p.slow():
 		return min(p.took/slowShare, maxSlowGather)
 	}
-	if p.active < paceFrom {
-		return 0
-	}
-	return min(max(p.took, minGather), maxGather)
+	return 0
 }
 
 // wait lets more requests come: at least from the goroutines that are ready to run.

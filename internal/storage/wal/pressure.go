@@ -15,14 +15,18 @@ const maxSlowDown = 200 * time.Millisecond
 // lastFileSlowDown is how many times as long it waits when one more file would exceed the limit.
 const lastFileSlowDown = 5
 
+// releaseTime is left for what follows the syncs of a snapshot's segments: its manifest, and the release of files.
+const releaseTime = 2 * time.Second
+
 // slowAbove is the size of the log above which appends wait.
 func (o *Options) slowAbove() int64 { return o.SizeLimit - o.headroom()*2/3 }
 
-// Slack returns how many bytes can be appended until the log is one file short of slowing appends down.
+// Slack returns how many bytes can be appended until the log is one file and releaseTime short of slowing
+// appends down.
 func (l *Log) Slack() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	left := l.opts.slowAbove() - l.opts.reserveSize()
+	left := l.opts.slowAbove() - l.opts.reserveSize() - l.sizing.bytesIn(releaseTime)
 	for _, f := range l.files {
 		left -= f.size
 	}

@@ -21,8 +21,12 @@ type sizing struct {
 	least   int64     // the limit that Open was given
 	since   time.Time // when the rate was last measured
 	written uint64    // Log.written then
+	rate    float64   // bytes per second until then
 	changed time.Time // when the limit last did
 }
+
+// bytesIn is how much is appended in some time, at the rate that was last measured.
+func (s *sizing) bytesIn(span time.Duration) int64 { return int64(s.rate * span.Seconds()) }
 
 // beginSizing gives a log that an earlier process has let grow a limit with room for what it holds.
 func (l *Log) beginSizing() {
@@ -58,10 +62,10 @@ func (l *Log) wantedSize(now time.Time) (wanted int64, due bool) {
 	if passed < rateWindow {
 		return 0, false
 	}
-	held := float64(l.written-s.written) * float64(heldWrites) / float64(passed)
+	s.rate = float64(l.written-s.written) / passed.Seconds()
 	s.since = now
 	s.written = l.written
-	return max(min(int64(held), l.opts.SizeCeiling), s.least), true
+	return max(min(s.bytesIn(heldWrites), l.opts.SizeCeiling), s.least), true
 }
 
 func (l *Log) approachLocked(wanted int64, now time.Time) {
