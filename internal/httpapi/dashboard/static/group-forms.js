@@ -53,8 +53,9 @@ function remove(kind, group) {
 async function describeJobs(name) {
   /** @type {{offsets: ?{lag: ?number}[], queue?: {redrivable: ?number}}} */
   const { offsets, queue } = await get("group", { name });
-  const lags = (offsets ?? []).map((o) => o.lag);
-  const unfinished = (lags.includes(null) ? "at least " : "") + plural(lags.reduce((sum, lag) => sum + lag, 0), "unfinished job");
+  const partitions = offsets ?? [];
+  const known = partitions.reduce((sum, o) => sum + (o.lag ?? 0), 0);
+  const unfinished = (partitions.some((o) => o.lag === null) ? "at least " : "") + plural(known, "unfinished job");
   return `It has ${unfinished}${queue?.redrivable ? `, and ${plural(queue.redrivable, "dropped job")} that a redrive could return` : ""}.`;
 }
 

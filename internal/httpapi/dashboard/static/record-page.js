@@ -7,7 +7,7 @@ const clockSkew = 1000;
 
 /**
  * Says why a record is not the one that an address means, if it is not.
- * @param {{time: number, value: ?{bytes: number}}} r
+ * @param {{time: number, value?: ?{bytes: number}}} r
  * @param {Record<string, string>} q may have the record's time, its value's size, and when it failed as a job
  */
 function whyAnother(r, { time, size, failed }) {
