@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
-	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 func TestLargePartitionsFetchMoreOnALongLink(t *testing.T) {
@@ -17,5 +16,6 @@ func TestLargePartitionsFetchMoreOnALongLink(t *testing.T) {
 		return readBytesFor(targets, roundTrip) >> 20
 	}
 	const near, far = time.Millisecond, 120 * time.Millisecond
-	expect.That(mib(near, 100), mib(far, 100, 1, 1), mib(far, 100, 100, 100), mib(far, 9, 9, 9, 9, 9, 9, 9, 9, 9), mib(far)).Is(t, 4, 32, 8, 4, 32)
+	got := []int64{mib(near, 100), mib(far, 100, 1, 1), mib(far, 100, 100, 100), mib(far, 9, 9, 9, 9, 9, 9, 9, 9, 9), mib(far)}
+	expect{t}.prints([]int64{4, 32, 8, 4, 32})(got)
 }
