@@ -37,6 +37,22 @@ func (u unequal) leaveRoom(id int32, bytes int64) {
 	disk.SetCapacity(disk.Used() + unequalMinFree + bytes)
 }
 
+// awaitRest waits until segments are written and logs have released their files, which changes the room by megabytes.
+func (u unequal) awaitRest(t *testing.T) {
+	var used int64
+	var changed time.Time
+	testwait.True(t, "the disks to come to rest", func() bool {
+		var now int64
+		for _, disk := range u.disks {
+			now += disk.Used()
+		}
+		if now != used {
+			used, changed = now, time.Now()
+		}
+		return time.Since(changed) > 2*time.Second
+	})
+}
+
 // awaitReports waits until etcd has the nodes' room, and at least so many bytes of the topic "events".
 func (u unequal) awaitReports(m metadata, room, bytes int64) {
 	m.await("the sizes", func(v *cluster.View) bool {
@@ -64,6 +80,7 @@ func TestRepairsLeaveRoomForProducers(t *testing.T) {
 			for range 10 {
 				u.write("events", records/10)
 			}
+			u.awaitRest(t)
 			for id := range int32(4) {
 				u.leaveRoom(id+1, room)
 			}
