@@ -86,7 +86,7 @@ type Config struct {
 	SnapshotBytes int64
 	// TrailingBytes of the log are kept behind a snapshot for followers that
 	// are a little behind (default 16 MiB). With slow disks or long links, the newest eighth of the
-	// write-ahead log is kept too.
+	// write-ahead log is kept too, unless this is below its default.
 	TrailingBytes int64
 	// WALFileSize and WALSizeLimit are those of the write-ahead log, in bytes
 	// (default 64 MiB and 1 GiB).
@@ -136,6 +136,8 @@ type Config struct {
 	Board      *jobs.Board // set by package node, for its health findings
 }
 
+const defaultTrailingBytes = 16 << 20
+
 func (c *Config) setDefaults() {
 	def := func(d *time.Duration, v time.Duration) {
 		if *d == 0 {
@@ -155,7 +157,7 @@ func (c *Config) setDefaults() {
 		c.SnapshotBytes = 64 << 20
 	}
 	if c.TrailingBytes == 0 {
-		c.TrailingBytes = 16 << 20
+		c.TrailingBytes = defaultTrailingBytes
 	}
 	if c.WALFileSize == 0 {
 		c.WALFileSize = 64 << 20

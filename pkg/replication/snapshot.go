@@ -410,7 +410,10 @@ const slowPath = 20 * time.Millisecond
 // late should need no segments, neither from its leader nor from the next one. Entries that are outlived do
 // not stay, so all groups together keep no more than one does.
 func (h *Host) windowReserve() int64 {
-	if h.net == nil || h.net.LongestRoundTrip()+commitWrites*h.smallWriteTime() < slowPath {
+	if h.cfg.TrailingBytes < defaultTrailingBytes { // the owner wants a short log
+		return 0
+	}
+	if h.net.LongestRoundTrip()+commitWrites*h.smallWriteTime() < slowPath {
 		return 0
 	}
 	return h.walLimit() / 8

@@ -99,6 +99,11 @@ func TestUnloadedCommitIsThatOfTheNearestMajority(t *testing.T) {
 func TestSlowPathKeepsMoreEntries(t *testing.T) {
 	for fsync, want := range map[time.Duration]bool{0: false, 10 * time.Millisecond: true} {
 		running(t, 3, func(t *testing.T, h *hosts) {
+			tune := h.tune
+			h.tune = func(c *Config) {
+				tune(c)
+				c.TrailingBytes = defaultTrailingBytes
+			}
 			disks := h.slowDisks()
 			g := h.lead(keepingNothing)
 			for _, disk := range disks {
@@ -106,8 +111,8 @@ func TestSlowPathKeepsMoreEntries(t *testing.T) {
 			}
 			h.propose(numbers(0, 20)...)
 			next := g.raft.LastIndex() + 1
-			for range 8 {
-				h.propose(strings.Repeat("x", int(g.host.cfg.TrailingBytes)/2))
+			for range 6 {
+				h.propose(strings.Repeat("x", int(g.host.cfg.TrailingBytes)/4))
 			}
 			pass(time.Second)
 			for _, disk := range disks {
