@@ -62,8 +62,9 @@ build-releases: ## build the commits in test/compat/releases.txt from git histor
 	./test/compat/build.sh
 
 .PHONY: build-macos
-build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
+build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64, and the tests of `make test`
 	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
+	GOOS=darwin GOARCH=arm64 CGO_ENABLED=0 go list $(BUILD) -export -test $(QUICK) >/dev/null
 
 .PHONY: proto
 proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
