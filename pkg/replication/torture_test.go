@@ -333,6 +333,26 @@ func (s *storm) agreed() string {
 	return ""
 }
 
+// confirmed says which leader has not heard that a follower has its last entry. If that response
+// was lost, the leader asks again with an empty entry.
+func (s *storm) confirmed() string {
+	for group := range s.groups {
+		all := s.replicas(group)
+		for _, leader := range all {
+			if !leader.Status().Leading {
+				continue
+			}
+			last := leader.raft.LastIndex()
+			for _, g := range all {
+				if f, _ := leader.trans.Follower(g.replica); g != leader && f.Match < last {
+					return fmt.Sprintf("group %d: replica %d has confirmed %d of %d entries", group, g.replica, f.Match, last)
+				}
+			}
+		}
+	}
+	return ""
+}
+
 // same checks that all replicas hold the same, and what was acknowledged.
 func (s *storm) same() {
 	for group := range s.groups {
@@ -387,7 +407,7 @@ func (s *storm) round(n int) {
 	writers.Wait()
 	// A writer's last entry may have cost the leader another look.
 	agreed := s.within(healLimit, story, func() string {
-		return cmp.Or(s.joined(), s.led(), s.agreed())
+		return cmp.Or(s.joined(), s.led(), s.agreed(), s.confirmed())
 	})
 	s.same()
 	s.calm(story)
