@@ -177,7 +177,7 @@ func (c *Config) explainGroups(claims jwt.MapClaims) Finding {
 	if lists != "" {
 		do += ", or set --oauth-groups-claim to one of " + lists
 	}
-	return finding(check, Warning, missing+denied, do+"; if the provider omits it only for users without groups, set --oauth-trust-missing-groups")
+	return finding(check, Warning, missing+denied, do+"; --oauth-trust-missing-groups is safe only if the claim needs no scope and only users without groups lack it")
 }
 
 // protocolClaims name neither a user nor groups.
