@@ -50,6 +50,14 @@ func TrimLineEnd(value string) string { return strings.TrimRight(value, "\r\n") 
 
 func variable(name string) string { return TrimLineEnd(os.Getenv(name)) }
 
+// isSetting reports whether the environment and the file can set a flag.
+func isSetting(f *pflag.Flag) bool {
+	if f.Name == "help" || f.Name == HelpAll {
+		return false
+	}
+	return !IsProfileFlag(f.Name) && !isShortcut(f)
+}
+
 // LayerSettings fills in what the command line left open. skip names flags that are no
 // settings. All that is wrong is reported at once.
 func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...string) (Origins, error) {
@@ -59,8 +67,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 	from := make(Origins)
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		isHelp := f.Name == "help" || f.Name == HelpAll
-		if isHelp || IsProfileFlag(f.Name) || isShortcut(f) || slices.Contains(skip, f.Name) {
+		if !isSetting(f) || slices.Contains(skip, f.Name) {
 			return
 		}
 		names = append(names, f.Name)
