@@ -206,7 +206,7 @@ ifndef RUN
 	$(STATIC) -o /dev/null ./deploy/sbom
 	./test/install-minio.sh >/dev/null
 endif
-	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 50m -v -run '$(value RUN)' ./test/system/... $(ARGS)
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 90m -v -run '$(value RUN)' ./test/system/... $(ARGS)
 
 .PHONY: test-etcd
 test-etcd: prepare build build-etcd ## the system tests of etcd, with the older servers that raftsman supports

@@ -102,10 +102,11 @@ func TestBadInput(t *testing.T) {
 
 	before := rss(t, pid)
 	t.Run("announcements", func(t *testing.T) {
+		// The start of a Produce of 100 MiB. It counts once it is larger than a connection's buffer.
+		start := append([]byte{6, 0x40, 0, 0, 0, 0, 0, 9}, make([]byte, 20<<10)...)
 		for i := range 2000 {
 			nc := stranger(t, 600+i, c.Kafka[0])
-			// A Produce of 100 MiB, less what follows it.
-			if _, err := nc.Write([]byte{6, 0x40, 0, 0, 0, 0, 0, 9}); err != nil {
+			if _, err := nc.Write(start); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -89,16 +89,33 @@ func (u *upgrade) writeShareGroups() {
 		var name string
 		u.eventually("a share group's acknowledgements", func() error {
 			name = "workers-" + rand.Text()
-			args := []string{"group", "config", "set", name}
-			for key, value := range g.configs {
-				args = append(args, key+"="+value)
-			}
-			u.retryCLI(u.commands, args...)
+			u.configureGroup(name, g.configs)
 			u.retryCLI(u.commands, "group", "reset", name, "--share", "--topic", jobsLog.topic, "--to", "start", "--execute")
 			return u.acknowledge(name, firstAcks, 1)
 		})
 		u.want.shareGroups[name] = g
 	}
+}
+
+// configureGroup uses Kafka's request, because the command refuses a dead-letter topic that does not exist.
+func (u *upgrade) configureGroup(name string, configs map[string]string) {
+	u.t.Helper()
+	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}
+	for key, value := range configs {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+	}
+	client := u.client()
+	defer client.Close()
+	u.eventually("the settings of "+name, func() error {
+		ctx, cancel := contextOf(u.t, 20*time.Second)
+		defer cancel()
+		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	})
 }
 
 // finishShareGroups lets the waiting dead letters be written, and has each group finish the records
