@@ -46,6 +46,8 @@ public class AvroPayloads {
             value = reader.read(null, decoder);
         } catch (IOException | RuntimeException e) {
             return e instanceof SystemLimitException ? "huge" : "invalid";
+        } catch (StackOverflowError e) { // Java cannot build a reader for some recursive types
+            return "huge";
         }
         if (!decoder.isEnd()) {
             return "trailing";
