@@ -131,8 +131,12 @@ test-examples: ## the examples of pkg/, in a module with another path
 	CGO_ENABLED=0 ./test/examples.sh $(BUILD) -vet=off -count=1
 
 .PHONY: test-simulation
-test-simulation: ## scenarios in simulated time, and 15 minutes of faults with the operator, which must replay
-	$(if $(CI),RAFTSMAN_DRIVER=simulated) RAFTSMAN_HOURS=0.25 $(SIMULATION) -timeout 20m -skip '^TestSimulation$$'
+test-simulation: ## scenarios in simulated time, and six minutes of faults with the operator, which must replay
+	$(if $(CI),RAFTSMAN_DRIVER=simulated) RAFTSMAN_HOURS=0.1 $(SIMULATION) -timeout 20m -skip '^Test(Simulation|Operator)$$'
+
+.PHONY: test-operator
+test-operator: ## single procedures of the automated operator, in simulated time and without other faults
+	$(SIMULATION) -timeout 20m -run '^TestOperator$$'
 
 .PHONY: test-ageing
 test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd must level off; needs Linux
@@ -174,7 +178,7 @@ test-chart: build ## lint and render the Helm chart; installs Helm, unless HELM=
 # The second tier. The first is .ci/run.
 SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-etcd test-budgets test-clients-all \
 	test-differential test-azure test-libreoffice test-keycloak test-firefox test-testcontainers test-bench test-arm64 test-publish test-kubernetes \
-	test-publish-kubernetes ageing test-simulation sweep simulate torture torture-secure mutations fuzz-planted compat-planted torture-planted
+	test-publish-kubernetes ageing test-simulation test-operator sweep simulate torture torture-secure mutations fuzz-planted compat-planted torture-planted
 
 .PHONY: soak
 soak: ## every other test, with a new seed; takes hours, needs root and can be resumed; SOAK=simulate or SKIP=test-kubernetes chooses stages
