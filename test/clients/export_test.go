@@ -40,14 +40,19 @@ func TestExportFromKafka(t *testing.T) {
 	t.Log(&file, &warnings)
 	for _, want := range []string{
 		"auto.create.topics.enable=false of broker 1",
-		"max.connections of the cluster", "unclean.leader.election.enable=true of topic orders",
+		"max.connections=100 of the cluster", "unclean.leader.election.enable=true of topic orders",
 	} {
 		if !strings.Contains(warnings.String(), want) {
 			t.Errorf("no warning names %s", want)
 		}
 	}
+	// The operator deletes this entry once Kafka's super users have their rights.
+	reviewed, found := strings.CutPrefix(file.String(), "open-access:\n  - super-users\n")
+	if !found {
+		t.Error("the export does not begin with the super users")
+	}
 	s := startSecured(t)
-	s.command(file.String(), "apply", "--file", "-")
+	s.command(reviewed, "apply", "--file", "-")
 	again := mustRun(t, []string{"RAFTSMAN_PROFILE_FILE=" + filepath.Join(s.Dir, "client", "profile.yaml")}, nil, harness.Binary(t, "raftsman"), "export")
 	for _, want := range []string{"name: orders", "retention.ms: 1d", "log.retention.ms: 30d", "message.max.bytes: 2", "allow: User:al"} {
 		if !bytes.Contains(again, []byte(want)) {
