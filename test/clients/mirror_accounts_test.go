@@ -40,7 +40,8 @@ func TestMirrorNamesEachDifference(t *testing.T) {
 	addOddTopics(kafka)
 	addOddGroups(kafka)
 	addOddAccess(kafka)
-	m := &mover{to: startSecured(t), manual: readPage(t, "operations/migration.md", "kafka-1:9092", kafka.Kafka[0])}
+	to := startSecured(t, "--oauth-groups-claim", "groups") // apply refuses the ACL for a group otherwise
+	m := &mover{to: to, manual: readPage(t, "operations/migration.md", "kafka-1:9092", kafka.Kafka[0])}
 	source := takeInventory(t, kafka.cl)
 	empty := takeInventory(t, m.to.cl)
 
