@@ -87,7 +87,7 @@ func TestKeycloak(t *testing.T) {
 	b.act("Produce", "value", "first")
 	b.sees(".records", "first")
 	b.press(escape + "3")
-	b.sees("main table", "invoices")
+	b.sees("[data-key=invoices]", "invoices")
 	b.sees("#foot", "User:alice")
 	if text := eval[string](b, "location.href + document.cookie + document.body.innerText"); !strings.HasPrefix(text, proxied+"ui/topics") || strings.Contains(text, "parcels") || strings.Contains(text, "__Secure") {
 		t.Errorf("the page has %s", text)
@@ -98,7 +98,7 @@ func TestKeycloak(t *testing.T) {
 	b.run(chromedp.Navigate(callback()))
 	b.sees(".problem", "did not begin this login")
 	b.run(chromedp.Navigate(direct+"ui/topics"), chromedp.Click("#sign-on"), chromedp.WaitVisible("#logout")) // Keycloak still knows the user
-	b.sees("main table", "invoices")
+	b.sees("[data-key=invoices]", "invoices")
 	s.Node(3).Kill()
 	b.sees("#banner", "No connection to node 3")
 	for _, home := range []string{"https://" + s.HTTP[0] + "/", proxied} {
