@@ -264,7 +264,7 @@ func startKeycloak(t *testing.T, realm string) string {
 		p.Kill()
 	})
 	issuer := "http://" + net.JoinHostPort("localhost", port) + "/realms/company"
-	testwait.Wait{Limit: time.Minute, Costly: true}.For(t, "Keycloak", func() error {
+	testwait.Wait{Limit: 5 * time.Minute, Costly: true}.For(t, "Keycloak", func() error {
 		if p.Exited() {
 			t.Fatal(p.Output())
 		}
