@@ -20,6 +20,8 @@ const (
 	maxAdvertiseFile  = 4096 // bytes, enough for the longest host names of all nodes
 )
 
+var errAdvertiseFile = fmt.Errorf("it must be a regular file of at most %d bytes, with the addresses as for --advertise", maxAdvertiseFile)
+
 // advertiseFromFile waits for --advertise-file, and returns the options with its addresses.
 func (d *devFlags) advertiseFromFile(ctx context.Context, notes io.Writer) (opts localcluster.Options, err error) {
 	if d.node.kafkaAdvertise != "" {
@@ -36,16 +38,19 @@ func (d *devFlags) advertiseFromFile(ctx context.Context, notes io.Writer) (opts
 	return opts, nil
 }
 
-// awaitText returns the text of a file once it has some. A copy creates the file before it writes it.
+// awaitText returns the text of a file once two reads agree on it. A copy creates the file before it writes
+// it, and a read can see a part of a write.
 func awaitText(ctx context.Context, name string) (string, error) {
+	var previous string
 	for {
 		text, err := readText(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", exitcode.Invalid(err)
 		}
-		if text != "" {
+		if text != "" && text == previous {
 			return text, nil
 		}
+		previous = text
 		if err := pace.Sleep(ctx, advertiseFilePoll); err != nil {
 			return "", err
 		}
@@ -57,9 +62,17 @@ func readText(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxAdvertiseFile {
-		return "", fmt.Errorf("it must be a regular file of at most %d bytes, with the addresses as for --advertise", maxAdvertiseFile)
+	if !info.Mode().IsRegular() {
+		return "", errAdvertiseFile
 	}
-	text, err := os.ReadFile(name)
+	file, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxAdvertiseFile+1)) // its writer may still be at work
+	if len(text) > maxAdvertiseFile {
+		return "", errAdvertiseFile
+	}
 	return strings.TrimSpace(string(text)), err
 }
