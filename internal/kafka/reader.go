@@ -84,8 +84,12 @@ func (c *conn) nextHead(ctx context.Context, r *frameReader) (h requestHead, err
 // takes the exchange's lease over.
 func (c *conn) receive(ctx context.Context, r *frameReader, h *requestHead) (*exchange, kmsg.Request, error) {
 	c.expectNothing()
-	if c.session != nil && h.api.key == produceKey {
+	switch {
+	case c.session == nil:
+	case h.api.key == produceKey:
 		c.queue.awaitProduced(c.open, readAhead)
+	default:
+		c.srv.PaceLarge(c.open, c.client(), h.size)
 	}
 	if !c.queue.reserve(ctx, h.size, c.client()) {
 		return nil, nil, errStopped

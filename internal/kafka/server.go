@@ -44,6 +44,7 @@ type Server struct {
 	connections, newcomers *fair.Pool
 	requests, responses    *fair.Pool // their memory
 	listings               *fair.Pool // nil with a Forwarder
+	large                  *fair.Pool // nil without one
 	hosts                  hostCounts
 
 	sessions *sessionCache
@@ -128,6 +129,7 @@ func (s *Server) openPools() {
 		s.newcomers = table.NewPool(fair.GatewayNewcomers, newcomers)
 		s.requests = table.NewPool(fair.GatewayRequests, limits.MaxRequestMemory)
 		s.responses = table.NewPool(fair.GatewayResponses, limits.MaxResponseMemory)
+		s.large = table.NewPool(fair.GatewayLargeMessages, largeAtOnce)
 		s.shareSessions.memory = table.NewPool(fair.GatewaySessionMemory, limits.MaxSessionMemory)
 		return
 	}

@@ -14,6 +14,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // feeder writes numbered lines to an idempotent kcat producer of one partition.
@@ -202,5 +205,28 @@ func TestGatewayWithoutEtcd(t *testing.T) {
 	out := command(t, "", "kcat", "-b", gateway, "-C", "-t", "lines", "-e", "-q", "-f", "%s\n")
 	if got := len(strings.Fields(string(out))); got != 300 {
 		t.Errorf("%d lines of 300", got)
+	}
+}
+
+// TestGatewayPaused: a gateway that has not run for a while does not take its nodes for down.
+func TestGatewayPaused(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, steadyLease)
+	addrs := harness.Addrs(t, 2)
+	gateway := c.Spawn("gateway", harness.Binary(t, "raftsman"), "gateway", "--addr", addrs[0], "--http-addr", addrs[1], "--nodes", c.Kafka[0])
+	testwait.For(t, "the gateway", func() error { return harness.Probe(addrs[1]) })
+
+	// The node's response to a heartbeat arrives during the gateway's pause, which is longer than a node may be silent.
+	const nodePause, gatewayPause = 500 * time.Millisecond, 3 * time.Second
+	c.Node(1).MustSignal(syscall.SIGSTOP)
+	time.Sleep(nodePause)
+	gateway.MustSignal(syscall.SIGSTOP)
+	c.Node(1).MustSignal(syscall.SIGCONT)
+	time.Sleep(gatewayPause)
+	gateway.MustSignal(syscall.SIGCONT)
+
+	command(t, "", "kcat", "-b", addrs[0], "-L")
+	if log := gateway.Output(); strings.Contains(log, "node is down") {
+		t.Errorf("the gateway has given up its node:\n%s", log)
 	}
 }

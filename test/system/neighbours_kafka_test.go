@@ -52,7 +52,7 @@ func TestNeighboursKafka(t *testing.T) {
 		readers("slow-readers-of-large-records", 3_000_000, 2000),
 		readers("silent-readers-of-large-records", 3_000_000, 0),
 		neighbourScenario{
-			name: "listings", direct: "kafka-listings", gateway: "kafka-listings",
+			name: "listings", direct: "kafka-listings", gateway: "gateway-large-messages",
 			nodeFlags: littleMemory, gatewayFlags: littleMemory, prepare: createManyGroups, flood: listWithoutReading,
 		},
 	)

@@ -89,7 +89,6 @@ func TestNeighboursSessions(t *testing.T) {
 		neighbourScenario{
 			name: "large-share-sessions", direct: "share-session-memory", gateway: "gateway-session-memory", full: wasRefused,
 			flood: hoarding(shareSessions(many)), also: tenantAlso("a share session", shareSessions(many)),
-			twoCores: true, // on one, the flood's CPU time delays the tenant: see docs/known-issues.md
 		},
 	)
 }

@@ -55,7 +55,6 @@ type neighbourScenario struct {
 	openFiles               int  // the limit of each node and of the gateway; default: that of the test
 	fresh                   bool // each variant needs a new cluster
 	// twoCores is for a resource that is held only during a short computation. On one core, two never overlap.
-	// It is also for a flood that would take the only core.
 	twoCores bool
 
 	// prepare runs once on each cluster. It may be nil.
@@ -156,6 +155,8 @@ func (sc *neighbourScenario) run(t *testing.T, stage *neighbourStage, v neighbou
 		t.Errorf("%s is not full: %v", n.resource, err)
 	}
 
+	var longest time.Duration
+	defer func() { t.Logf("the tenant's longest operation took %v", longest) }()
 	for round := range tenantRounds() {
 		if round > 0 {
 			linger(t.Context(), tenantPause)
@@ -165,6 +166,7 @@ func (sc *neighbourScenario) run(t *testing.T, stage *neighbourStage, v neighbou
 			t.Fatalf("the tenant failed: %v", err)
 		}
 		for name, duration := range took {
+			longest = max(longest, duration)
 			if duration > control[name]+tenantSlack {
 				t.Fatalf("the tenant waited: %s took %v, and %v in the control", name, duration, control[name])
 			}

@@ -32,9 +32,15 @@ func (a *answers) share() int32 {
 	return int32(min(max(a.memory.Free()/fetchShare, freeAnswer/2), fetchMaxBytes))
 }
 
-// admit waits until there is memory for an answer. The gateway's own links are few, and have no owner.
+// admit waits until an answer may be decoded, and there is memory for it. The gateway's own links are few, and have no owner.
 func (l *link) admit(ctx context.Context, f *flight, size int) error {
-	if size <= freeAnswer || l.client == nil {
+	if l.client == nil {
+		return nil
+	}
+	if !f.records {
+		l.g.server.PaceLarge(ctx, l.client.Client(), size)
+	}
+	if size <= freeAnswer {
 		return nil
 	}
 	hold := l.g.answers.memory.Hold(l.client.Client(), f.holder)

@@ -49,6 +49,7 @@ func isTimeout(err error) bool {
 type flight struct {
 	frame    [][]byte // of the request; the link fills in the correlation id
 	flexible bool     // the answer's header has tags
+	records  bool     // the answer may have record batches
 	silent   bool     // there is no answer (acks=0)
 	deadline time.Time
 	holder   fair.Holder // that may keep the answer for long; nil if done passes it on

@@ -88,9 +88,7 @@ func (v *view) follow(ctx context.Context, m *member, addr string) (beats int, e
 				return beats, err
 			}
 		}
-		hctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
-		resp, err := v.g.ask(hctx, l, metadataRequest(), gatewayClient)
-		cancel()
+		resp, err := v.g.probe(ctx, l, metadataRequest())
 		if err != nil {
 			return beats, err
 		}
@@ -109,15 +107,13 @@ func (v *view) follow(ctx context.Context, m *member, addr string) (beats int, e
 
 // confirm asks a node for its number: it describes itself under no other.
 func (v *view) confirm(ctx context.Context, l *link, id int32) error {
-	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
-	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 1
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))
 	r.ConfigNames = []string{"broker.id"}
 	req.Resources = append(req.Resources, r)
-	resp, err := v.g.ask(ctx, l, req, gatewayClient)
+	resp, err := v.g.probe(ctx, l, req)
 	if err != nil {
 		return err
 	}
@@ -129,11 +125,9 @@ func (v *view) confirm(ctx context.Context, l *link, id int32) error {
 }
 
 func (v *view) askVersions(ctx context.Context, l *link) (*kmsg.ApiVersionsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
-	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "raftsman-gateway", "1"
-	resp, err := v.g.ask(ctx, l, req, gatewayClient)
+	resp, err := v.g.probe(ctx, l, req)
 	if err != nil {
 		return nil, err
 	}

@@ -261,7 +261,12 @@ func decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 // newFlight encodes a request whose answer comes with done. A link refuses to send one that kmsg cannot encode.
 func newFlight(req kmsg.Request, clientID string) *flight {
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 0)
-	return &flight{frame: [][]byte{frame}, flexible: req.IsFlexible() && req.Key() != 18}
+	key := kmsg.Key(req.Key())
+	return &flight{
+		frame:    [][]byte{frame},
+		flexible: req.IsFlexible() && key != kmsg.ApiVersions,
+		records:  key == kmsg.Fetch || key == kmsg.ShareFetch,
+	}
 }
 
 // address splits what clients are told.

@@ -125,4 +125,6 @@ var (
 	GatewayNewcomers   = row(Resource{Name: "gateway-newcomers", Unit: Places, Stale: staleNewcomer})
 	GatewayRequests    = row(Resource{Name: "gateway-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
 	GatewayResponses   = row(Resource{Name: "gateway-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
+	// GatewayLargeMessages are the large requests and responses without records that are about to be decoded.
+	GatewayLargeMessages = row(Resource{Name: "gateway-large-messages", Unit: Places, NoReserve: true})
 )
