@@ -7,13 +7,13 @@ import (
 	"github.com/raftsman/raftsman/internal/limits/fair"
 )
 
-// A gateway decodes and encodes again every message that has no records, which takes milliseconds for a large one.
+// A gateway decodes and re-encodes every message except for its records, which takes milliseconds for a large one.
 // Go's scheduler treats all connections alike. If hundreds had such work, each step of a small request would wait
-// for all of them. So large messages wait in a fair line, and only a few begin in each round of the scheduler.
+// for all of them. So large messages wait in a line, and only a few begin in each round of the scheduler.
 
 const (
-	largeMessage = 8 << 10 // can name a thousand partitions
-	// largeAtOnce is more than one, so that a flood still holds a place when the line picks the smallest owner.
+	largeMessage = 8 << 10 // a Fetch request or a Metadata response of about 300 partitions
+	// With two places, an owner that floods still holds one when it frees the other. Other owners then go first.
 	largeAtOnce = 2
 )
 

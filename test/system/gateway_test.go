@@ -213,7 +213,7 @@ func TestGatewayPaused(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, steadyLease)
 	addrs := harness.Addrs(t, 2)
-	gateway := c.Spawn("gateway", harness.Binary(t, "raftsman"), "gateway", "--addr", addrs[0], "--http-addr", addrs[1], "--nodes", c.Kafka[0])
+	gateway := c.Spawn("gateway", harness.Binary(t, "raftsman"), "gateway", "--addr", addrs[0], "--http-addr", addrs[1], "--nodes", c.Kafka[0], "--http-nodes", c.HTTP[0])
 	testwait.For(t, "the gateway", func() error { return harness.Probe(addrs[1]) })
 
 	// The node's response to a heartbeat arrives during the gateway's pause, which is longer than a node may be silent.
@@ -226,7 +226,7 @@ func TestGatewayPaused(t *testing.T) {
 	gateway.MustSignal(syscall.SIGCONT)
 
 	command(t, "", "kcat", "-b", addrs[0], "-L")
-	if log := gateway.Output(); strings.Contains(log, "node is down") {
+	if log := gateway.Output(); strings.Contains(log, "node is down") || strings.Contains(log, "cannot reach") {
 		t.Errorf("the gateway has given up its node:\n%s", log)
 	}
 }

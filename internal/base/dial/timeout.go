@@ -10,13 +10,15 @@ const (
 	// maxExtension allows for a few names that are looked up one after the other.
 	maxExtension = 3 * LookupAllowance
 	minRecheck   = 10 * time.Millisecond
+	// silenceSteps is how many timers in a row make up the time of WithSilenceLimit.
+	silenceSteps = 8
 )
 
 // WithTimeout is context.WithTimeout for work that may have to connect first. Its clock stops while the
 // process waits for a name that it has no recent result for. Any name counts, because gRPC and franz-go
 // connect in the background. The context does not report the timeout as its Deadline.
 //
-// A timeout that detects a failure, and whose caller tries again, should use context.WithTimeout.
+// A timeout that detects a failure, and whose caller tries again, should use WithSilenceLimit.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	began, before := time.Now(), names.blocked.total()
@@ -31,6 +33,34 @@ func WithTimeout(parent context.Context, timeout time.Duration) (context.Context
 		defer mu.Unlock()
 		if left := timeout + min(names.blocked.total()-before, maxExtension) - time.Since(began); left > 0 && ctx.Err() == nil {
 			timer.Reset(max(left, minRecheck))
+		} else {
+			cancel(context.DeadlineExceeded)
+		}
+	})
+	return &timeoutContext{ctx, parent}, func() {
+		cancel(nil)
+		timer.Stop()
+	}
+}
+
+// WithSilenceLimit is context.WithTimeout for a probe whose expiry means that a peer is down. A pause or an
+// overload of this process counts for little, because the response may be waiting in the socket. The context
+// does not report the limit as its Deadline.
+func WithSilenceLimit(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	var (
+		mu    sync.Mutex
+		timer *time.Timer
+		steps int
+	)
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(limit/silenceSteps, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		steps++
+		if steps < silenceSteps && ctx.Err() == nil {
+			timer.Reset(limit / silenceSteps)
 		} else {
 			cancel(context.DeadlineExceeded)
 		}

@@ -31,7 +31,7 @@ func newScarcityWatch(table *fair.Table, board *jobs.Board) *scarcityWatch {
 
 func (w *scarcityWatch) check() {
 	for _, pool := range w.table.Pools() {
-		if pool.Optional || isStored(pool) { // the budget of a stored one reports it
+		if pool.Quiet || isStored(pool) { // the budget of a stored one reports it
 			continue
 		}
 		before := w.last[pool]

@@ -428,7 +428,7 @@ func (p *Proxy) look(ctx context.Context) {
 
 // probe asks nodes whether they are ready.
 func (p *Proxy) probe(ctx context.Context, addrs []string) {
-	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	ctx, cancel := dial.WithSilenceLimit(ctx, lookLimit)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, addr := range addrs {

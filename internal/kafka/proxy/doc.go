@@ -5,7 +5,7 @@
 //
 // The gateway asks each node that it knows every 300 ms for the nodes that this one
 // knows (member.go). A node is there while it answers: one that takes no new connection,
-// or says nothing for 2 s (probe.go), is lost until it answers again, and the connections
+// or says nothing for 2 s, is lost until it answers again, and the connections
 // of clients to it are cut, so that what they have under way there goes elsewhere.
 // Who leads what is asked when somebody wants it, and again when it turns out to be
 // wrong (leaders.go). No etcd is needed for any of it. Nodes of another cluster than the

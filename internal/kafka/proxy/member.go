@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/base/dial"
 	"github.com/raftsman/raftsman/internal/base/pace"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka"
@@ -88,7 +89,9 @@ func (v *view) follow(ctx context.Context, m *member, addr string) (beats int, e
 				return beats, err
 			}
 		}
-		resp, err := v.g.probe(ctx, l, metadataRequest())
+		hctx, cancel := dial.WithSilenceLimit(ctx, heartbeatLimit)
+		resp, err := v.g.ask(hctx, l, metadataRequest(), gatewayClient)
+		cancel()
 		if err != nil {
 			return beats, err
 		}
@@ -107,13 +110,15 @@ func (v *view) follow(ctx context.Context, m *member, addr string) (beats int, e
 
 // confirm asks a node for its number: it describes itself under no other.
 func (v *view) confirm(ctx context.Context, l *link, id int32) error {
+	ctx, cancel := dial.WithSilenceLimit(ctx, heartbeatLimit)
+	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 1
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))
 	r.ConfigNames = []string{"broker.id"}
 	req.Resources = append(req.Resources, r)
-	resp, err := v.g.probe(ctx, l, req)
+	resp, err := v.g.ask(ctx, l, req, gatewayClient)
 	if err != nil {
 		return err
 	}
@@ -125,9 +130,11 @@ func (v *view) confirm(ctx context.Context, l *link, id int32) error {
 }
 
 func (v *view) askVersions(ctx context.Context, l *link) (*kmsg.ApiVersionsResponse, error) {
+	ctx, cancel := dial.WithSilenceLimit(ctx, heartbeatLimit)
+	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "raftsman-gateway", "1"
-	resp, err := v.g.probe(ctx, l, req)
+	resp, err := v.g.ask(ctx, l, req, gatewayClient)
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +284,7 @@ func (v *view) knockAll(ctx context.Context, addrs []string) error {
 
 // knock asks at an address for the nodes.
 func (v *view) knock(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
+	ctx, cancel := dial.WithSilenceLimit(ctx, heartbeatLimit)
 	defer cancel()
 	l := v.g.dial(-1, addr)
 	defer l.close()

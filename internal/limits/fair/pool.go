@@ -1,6 +1,8 @@
 package fair
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,15 +76,10 @@ func (p *Pool) Largest() (owner Identity, held int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var largest *Client
-	for _, h := range p.holds {
-		if largest == nil || h.client.weight(p) > largest.weight(p) {
-			largest = h.client
-		}
-	}
-	if largest == nil {
+	if len(p.holds) == 0 {
 		return Identity{}, 0
 	}
+	largest := p.largestLocked()
 	owned, crowd := largest.owned(p), largest.crowd(p)
 	switch {
 	case 2*owned >= crowd:
@@ -91,6 +88,21 @@ func (p *Pool) Largest() (owner Identity, held int64) {
 		return Identity{ClientID: largest.ClientID}, crowd
 	}
 	return Identity{Host: largest.Host}, crowd
+}
+
+// largestLocked returns the client that holds most, and among equals the one whose id has most waiters.
+func (p *Pool) largestLocked() *Client {
+	waiters := make(map[string]int)
+	for _, w := range p.line {
+		waiters[w.hold.client.ClientID]++
+	}
+	return slices.MaxFunc(p.holds, func(a, b *Hold) int {
+		byWeight := cmp.Compare(a.client.weight(p), b.client.weight(p))
+		if byWeight != 0 {
+			return byWeight
+		}
+		return cmp.Compare(waiters[a.client.ClientID], waiters[b.client.ClientID])
+	}).client
 }
 
 // Exhausted reports whether the size is used up, and a client's owner holds too much for the reserve.

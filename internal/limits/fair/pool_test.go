@@ -189,6 +189,17 @@ func TestLargestNamesWhatIsCommon(t *testing.T) {
 	}
 }
 
+func TestLargestOfEqualsHasMostWaiters(t *testing.T) {
+	inBubble(t, Resource{NoReserve: true}, func(r *rig) {
+		r.ask(at("app", 1), testSize/2)
+		r.ask(at("hog", 2), testSize/2)
+		r.ask(at("hog", 3), 1)
+		if owner, _ := r.Largest(); owner.ClientID != "hog" {
+			t.Errorf("the largest owner is %v", owner)
+		}
+	})
+}
+
 // Requests of any size grow in steps, and some give up. All end, and nothing stays counted.
 func TestRandomRequestsFinish(t *testing.T) {
 	for seed := range uint64(20) {

@@ -10,8 +10,8 @@ type Resource struct {
 
 	// NoReserve is for a size that must not be passed.
 	NoReserve bool
-	// Optional is for something that clients work without. Its shortage is no finding of health.
-	Optional bool
+	// Quiet keeps a shortage out of health: clients work without the resource, or it only orders their work.
+	Quiet bool
 	// Grace is how long the line stands still before a larger owner gives way. Default: 250 ms.
 	Grace time.Duration
 	// Stale, if set, makes owners within a 64th of the pool of each other count as equals. A holder then
@@ -62,8 +62,8 @@ var (
 
 // The sessions that clients keep at a node, and the memory of share sessions at a gateway. See Hold.Claim.
 var (
-	FetchSessions        = row(Resource{Name: "fetch-sessions", Unit: Places, NoReserve: true, Optional: true})
-	FetchSessionMemory   = row(Resource{Name: "fetch-session-memory", Unit: Bytes, NoReserve: true, Optional: true})
+	FetchSessions        = row(Resource{Name: "fetch-sessions", Unit: Places, NoReserve: true, Quiet: true})
+	FetchSessionMemory   = row(Resource{Name: "fetch-session-memory", Unit: Bytes, NoReserve: true, Quiet: true})
 	ShareSessions        = row(Resource{Name: "share-sessions", Unit: Places, Flag: "group.share.max.share.sessions", NoReserve: true})
 	ShareSessionMemory   = row(Resource{Name: "share-session-memory", Unit: Bytes, NoReserve: true})
 	GatewaySessionMemory = row(Resource{Name: "gateway-session-memory", Unit: Bytes, NoReserve: true})
@@ -126,5 +126,5 @@ var (
 	GatewayRequests    = row(Resource{Name: "gateway-requests", Unit: Bytes, Flag: "--kafka-max-request-memory"})
 	GatewayResponses   = row(Resource{Name: "gateway-responses", Unit: Bytes, Flag: "--kafka-max-response-memory"})
 	// GatewayLargeMessages are the large requests and responses without records that are about to be decoded.
-	GatewayLargeMessages = row(Resource{Name: "gateway-large-messages", Unit: Places, NoReserve: true})
+	GatewayLargeMessages = row(Resource{Name: "gateway-large-messages", Unit: Places, NoReserve: true, Quiet: true})
 )
