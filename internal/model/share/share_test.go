@@ -52,6 +52,12 @@ func (m *model) inWindow(end int64, passesOver bool) (n int64) {
 	return n
 }
 
+// redeliversBatchOf reports whether an acquisition repeats an earlier record of an offset's batch. It then takes the
+// batch to its end, even outside the window.
+func redeliversBatchOf(a Acquisition, offset int64) bool {
+	return slices.ContainsFunc(a.Acquired, func(r Range) bool { return r.Deliveries > 1 && r.First < offset && r.End > offset/5*5 })
+}
+
 func (m *model) fetch(r Request, scarce bool) Acquisition {
 	passesOver := !r.Isolated && (r.Overdue || m.locks.Overdue(r.Member)) && m.locks.LastIsNext(m.group(), m.settings)
 	a := m.locks.Acquire(m.group(), m.settings, r, m.group().Start, scarce, m.now)
@@ -68,8 +74,9 @@ func (m *model) fetch(r Request, scarce bool) Acquisition {
 	for _, got := range a.Acquired {
 		for o := got.First; o < got.End; o++ {
 			c := &m.cells[o]
+			needsRoom := got.Deliveries == 1 && (r.RecordLimit || !redeliversBatchOf(a, o))
 			if *c != (cell{deliveries: got.Deliveries - 1}) || !deliverable(o) || o < m.logStart || a.Records > r.MaxRecords+slack ||
-				got.Deliveries == 1 && m.inWindow(o, passesOver) >= m.settings.Window+slack || m.now.Before(m.due[o]) ||
+				needsRoom && m.inWindow(o, passesOver) >= m.settings.Window+slack || m.now.Before(m.due[o]) ||
 				got.Deliveries == m.settings.DeliveryLimit && (a.Records > 1 || r.Accompanied || !r.Isolated) {
 				m.Fatalf("%+v acquired %v, and offset %d is %+v", r, a.Acquired, o, *c)
 			}
