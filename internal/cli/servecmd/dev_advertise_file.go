@@ -17,6 +17,8 @@ import (
 
 const (
 	advertiseFilePoll = 20 * time.Millisecond
+	// advertiseFileRest is how long a line without a line break must stay the same to count as complete.
+	advertiseFileRest = 3 * time.Second
 	maxAdvertiseFile  = 4096 // bytes, enough for the longest host names of all nodes
 )
 
@@ -28,7 +30,7 @@ func (d *devFlags) advertiseFromFile(ctx context.Context, notes io.Writer) (opts
 		return opts, exitcode.Invalid(errors.New("give either --advertise or --advertise-file"))
 	}
 	fmt.Fprintf(notes, "waiting for the address to advertise in %s\n", d.advertiseFile)
-	d.node.kafkaAdvertise, err = awaitText(ctx, d.advertiseFile)
+	d.node.kafkaAdvertise, err = awaitLine(ctx, d.advertiseFile)
 	if err == nil {
 		opts, err = d.options()
 	}
@@ -38,19 +40,24 @@ func (d *devFlags) advertiseFromFile(ctx context.Context, notes io.Writer) (opts
 	return opts, nil
 }
 
-// awaitText returns the text of a file once two reads agree on it. A copy creates the file before it writes
-// it, and a read can see a part of a write.
-func awaitText(ctx context.Context, name string) (string, error) {
+// awaitLine returns the line in a file once it is complete. A copy creates the file before it writes it, and a
+// read can see a part of a write.
+func awaitLine(ctx context.Context, name string) (string, error) {
 	var previous string
+	changed := time.Now()
 	for {
 		text, err := readText(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", exitcode.Invalid(err)
 		}
-		if text != "" && text == previous {
-			return text, nil
+		if text != previous {
+			previous, changed = text, time.Now()
 		}
-		previous = text
+		line := strings.TrimSpace(text)
+		complete := strings.HasSuffix(text, "\n") || time.Since(changed) >= advertiseFileRest
+		if line != "" && complete {
+			return line, nil
+		}
 		if err := pace.Sleep(ctx, advertiseFilePoll); err != nil {
 			return "", err
 		}
@@ -74,5 +81,5 @@ func readText(name string) (string, error) {
 	if len(text) > maxAdvertiseFile {
 		return "", errAdvertiseFile
 	}
-	return strings.TrimSpace(string(text)), err
+	return string(text), err
 }

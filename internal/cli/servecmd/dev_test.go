@@ -132,6 +132,30 @@ func TestDevAdvertiseFile(t *testing.T) {
 	}
 }
 
+func TestDevAdvertiseFileWrittenInParts(t *testing.T) {
+	const pause = 2 * time.Second
+	for ending, wantAfter := range map[string]time.Duration{"\n": pause, "": pause + advertiseFileRest} {
+		file := filepath.Join(t.TempDir(), "advertise")
+		synctest.Test(t, func(t *testing.T) {
+			write := func(text string) {
+				if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+					t.Error(err)
+				}
+			}
+			write("host:90")
+			time.AfterFunc(pause, func() { write("host:9092" + ending) })
+			began := time.Now()
+			line, err := awaitLine(t.Context(), file)
+			if line != "host:9092" || err != nil {
+				t.Errorf("ending %q: got %q, %v", ending, line, err)
+			}
+			if late := time.Since(began) - wantAfter; late < 0 || late > advertiseFilePoll {
+				t.Errorf("ending %q: took %v, want %v", ending, time.Since(began), wantAfter)
+			}
+		})
+	}
+}
+
 // startDev runs two nodes on free ports, and checks the file of addresses.
 func startDev(t *testing.T, args ...string) (a devAddresses) {
 	t.Helper()
