@@ -20,47 +20,41 @@ const (
 //
 // A timeout that detects a failure, and whose caller tries again, should use WithSilenceLimit.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
 	began, before := time.Now(), names.blocked.total()
-	var (
-		mu    sync.Mutex
-		timer *time.Timer
-	)
-	mu.Lock()
-	defer mu.Unlock()
-	timer = time.AfterFunc(timeout, func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if left := timeout + min(names.blocked.total()-before, maxExtension) - time.Since(began); left > 0 && ctx.Err() == nil {
-			timer.Reset(max(left, minRecheck))
-		} else {
-			cancel(context.DeadlineExceeded)
-		}
+	return withRenewals(parent, timeout, func() (time.Duration, bool) {
+		extension := min(names.blocked.total()-before, maxExtension)
+		left := timeout + extension - time.Since(began)
+		return max(left, minRecheck), left > 0
 	})
-	return &timeoutContext{ctx, parent}, func() {
-		cancel(nil)
-		timer.Stop()
-	}
 }
 
 // WithSilenceLimit is context.WithTimeout for a probe whose expiry means that a peer is down. A pause or an
 // overload of this process counts for little, because the response may be waiting in the socket. The context
 // does not report the limit as its Deadline.
 func WithSilenceLimit(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	step := limit / silenceSteps
+	steps := 0
+	return withRenewals(parent, step, func() (time.Duration, bool) {
+		steps++
+		return step, steps < silenceSteps
+	})
+}
+
+// withRenewals returns a context that expires after the first period, unless renew then grants another.
+func withRenewals(parent context.Context, first time.Duration, renew func() (period time.Duration, granted bool)) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var (
 		mu    sync.Mutex
 		timer *time.Timer
-		steps int
 	)
 	mu.Lock()
 	defer mu.Unlock()
-	timer = time.AfterFunc(limit/silenceSteps, func() {
+	timer = time.AfterFunc(first, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		steps++
-		if steps < silenceSteps && ctx.Err() == nil {
-			timer.Reset(limit / silenceSteps)
+		period, granted := renew()
+		if granted && ctx.Err() == nil {
+			timer.Reset(period)
 		} else {
 			cancel(context.DeadlineExceeded)
 		}
