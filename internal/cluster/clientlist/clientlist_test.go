@@ -253,6 +253,23 @@ func TestFinding(t *testing.T) {
 	}
 }
 
+// The line of large messages is meant to be full while a client sends many, so waiting in it is no fault.
+func TestNoFindingForTheLineOfLargeMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(1)
+		r.pool = r.table.NewPool(fair.GatewayLargeMessages, 1)
+		go r.Run(t.Context())
+		r.hold(r.connect("", "first", "10.0.0.1"), 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		second := r.pool.Hold(r.connect("", "second", "10.0.0.2").Client, nil)
+		if err := second.Wait(ctx, 1); err == nil {
+			t.Fatal("the second client has not waited")
+		}
+		expect.That(len(r.board.Problems())).Is(t, 0)
+	})
+}
+
 // FuzzInput takes its bytes as a URL's query and as a peer's message. Neither may close every connection.
 func FuzzInput(f *testing.F) {
 	for _, seed := range []string{`{"list":{"by":"user"}}`, `{"disconnect":{}}`, `{"disconnect":{"address":"x"}}`, "{}", "user=a&address=10.0.0.0/8&by=address"} {
