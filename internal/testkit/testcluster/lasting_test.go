@@ -202,7 +202,7 @@ func TestReplicationFactorChanges(t *testing.T) {
 
 // What would not fit is refused at once. If it is in etcd all the same it is not placed, and can be deleted.
 func TestTooManyReplicas(t *testing.T) {
-	t.Parallel()
+	// Not parallel: beside other clusters in this process, a report on 100,000 partitions gets too few turns.
 	c := Start(t, 1, func(cfg *node.Config) { cfg.MaxReplicas = 20 })
 	adm := c.admin(t)
 	made, err := adm.CreateTopic(t.Context(), 100_000, 1, nil, "huge")
