@@ -69,13 +69,19 @@ func (j *job) deleteOldest(ctx context.Context, run remote.Run) error {
 		return err
 	}
 	state := j.tier.State()
-	var deletions errgroup.Group
+	// A failure ends the batch, because retention waits for the next step, and failures can be slow.
+	deletions, batch := errgroup.WithContext(ctx)
 	deletions.SetLimit(deletesAtOnce)
 	var goneBelow int64
 	for n := 0; n < deleteBatch && len(left) > 1 && state.Obsolete(left[0].Extent); n, left = n+1, left[1:] {
 		name := left[0].Name
 		goneBelow = left[0].Next
-		deletions.Go(func() error { return objects.remove(ctx, name) })
+		deletions.Go(func() error {
+			if err := batch.Err(); err != nil {
+				return err
+			}
+			return objects.remove(ctx, name)
+		})
 	}
 	if err := deletions.Wait(); err != nil {
 		return err

@@ -62,12 +62,31 @@ func TestRetentionGoesOnWhileDeletionsFail(t *testing.T) {
 		})
 		const batchesPerSecond, offsetsPerSecond, keptSeconds = 4, 8, 43
 		r.configure(func(s *partition.Settings) { s.RetentionBytes = 40_000 })
-		for range 200 {
+		// Retention is applied between two attempts, unless an upload has just continued the run.
+		for second := range 400 {
 			r.produce(batchesPerSecond, 150)
 			time.Sleep(time.Second)
+			s := r.state()
+			if second >= 200 && s.End()-s.Start <= (keptSeconds+5)*offsetsPerSecond {
+				return
+			}
 		}
-		if s := r.state(); s.End()-s.Start > 2*keptSeconds*offsetsPerSecond {
-			t.Errorf("offsets %d to %d are readable", s.Start, s.End())
-		}
+		t.Errorf("offsets %d to %d are readable", r.state().Start, r.state().End())
+	})
+}
+
+func TestFailedDeletionEndsItsBatch(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		const segments, failsAfter = 3 * deletesAtOnce, time.Minute
+		r.produce(4*segments+5, 150)
+		r.settle()
+		r.store.set("a", only("delete", func(context.Context, string, string, func() error) error {
+			time.Sleep(failsAfter)
+			return errOutage
+		}))
+		r.deleteRecords(8 * segments)
+		r.await("a deletion", func() bool { return r.store.count("delete") > 0 })
+		time.Sleep(failsAfter + retryMin/4)
+		prints(t, deletesAtOnce)(r.store.count("delete"))
 	})
 }
