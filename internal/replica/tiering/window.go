@@ -68,6 +68,8 @@ func (w *window) finish(t turn, failed bool, now time.Time) {
 	took := now.Sub(t.began)
 	if wasAlone {
 		w.alone = min(took, slowDownload) // more is a stall, and would keep the window from shrinking
+	} else if t.bytes >= remote.ChunkBytes/2 {
+		w.alone = min(took, w.alone) // company makes no download faster, so the longer time included a stall
 	}
 	switch {
 	case took > max(quickDownload, w.alone*3/2):

@@ -70,6 +70,24 @@ func TestDownloadsTakeTurns(t *testing.T) {
 	})
 }
 
+func TestStallDoesNotSetThePace(t *testing.T) {
+	var w window
+	now := time.Now()
+	download := func(took time.Duration) {
+		turn := w.start(remote.ChunkBytes, now)
+		w.hasRoom(w.limit, now) // more are waiting
+		now = now.Add(took)
+		w.finish(turn, false, now)
+	}
+	download(9 * time.Second)
+	download(3 * time.Second)
+	before := w.limit
+	download(8 * time.Second)
+	if w.limit >= before {
+		t.Errorf("a slow download has changed the window from %d to %d bytes", before, w.limit)
+	}
+}
+
 func TestHangingDownloadsLeaveRoom(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		r := newRig(t, remote.ChunkBytes, 256<<20)
