@@ -64,6 +64,9 @@ func (v *view) watch(ctx context.Context, m *member) {
 		if beats > 0 && closedByNode(err) { // if the node has stopped, the next connection fails
 			continue
 		}
+		if err == context.DeadlineExceeded { // one that is wrapped says what has timed out
+			err = fmt.Errorf("no response within %v", heartbeatLimit)
+		}
 		if v.lost(m, err) {
 			return
 		}
