@@ -67,9 +67,9 @@ func (w *window) finish(t turn, failed bool, now time.Time) {
 	w.movedAt = now
 	took := now.Sub(t.began)
 	if wasAlone {
-		w.alone = min(took, slowDownload) // more is a stall, and would keep the window from shrinking
-	} else if t.bytes >= remote.ChunkBytes/2 {
-		w.alone = min(took, w.alone) // company makes no download faster, so the longer time included a stall
+		// A stall would keep the window from shrinking, so a long time counts only when it repeats.
+		credible := max(minPatience, w.alone*3/2)
+		w.alone = min(took, credible, slowDownload)
 	}
 	switch {
 	case took > max(quickDownload, w.alone*3/2):

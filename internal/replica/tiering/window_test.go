@@ -70,22 +70,24 @@ func TestDownloadsTakeTurns(t *testing.T) {
 	})
 }
 
-func TestStallDoesNotSetThePace(t *testing.T) {
+// chunksInWindow returns the window's size after downloads that ran one after the other, while more were waiting.
+func chunksInWindow(durations ...time.Duration) int64 {
 	var w window
 	now := time.Now()
-	download := func(took time.Duration) {
+	for _, took := range durations {
 		turn := w.start(remote.ChunkBytes, now)
-		w.hasRoom(w.limit, now) // more are waiting
+		w.hasRoom(w.limit, now)
 		now = now.Add(took)
 		w.finish(turn, false, now)
 	}
-	download(9 * time.Second)
-	download(3 * time.Second)
-	before := w.limit
-	download(8 * time.Second)
-	if w.limit >= before {
-		t.Errorf("a slow download has changed the window from %d to %d bytes", before, w.limit)
-	}
+	return w.limit / remote.ChunkBytes
+}
+
+func TestLongDownloadCountsOnlyWhenItRepeats(t *testing.T) {
+	const long, quick = 9 * time.Second, 3 * time.Second
+	afterStall := chunksInWindow(long, quick, long)
+	ofSlowStore := chunksInWindow(long, long, long, long)
+	prints(t, 1, 4)(afterStall, ofSlowStore)
 }
 
 func TestHangingDownloadsLeaveRoom(t *testing.T) {
