@@ -15,8 +15,12 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
-// writer produces 0, 1, 2, … to one partition at a steady pace, whatever
-// becomes of them, and notes which were acknowledged.
+// maxBacklog is how many bytes a writer has outstanding before it pauses. On a disk that is slower than the
+// load, each new record would otherwise wait longer than the last.
+const maxBacklog = 1 << 20
+
+// writer produces 0, 1, 2, … to one partition at a steady pace, up to maxBacklog,
+// and notes which were acknowledged.
 type writer struct {
 	name      string
 	topic     string
@@ -30,6 +34,7 @@ type writer struct {
 
 	mu     sync.Mutex
 	next   int
+	tries  int           // the number up to which it ignores maxBacklog
 	acked  map[int]int64 // number → offset
 	errors []error
 }
@@ -104,10 +109,28 @@ func (w *writer) run(every time.Duration) {
 			return
 		case <-pace.C:
 		}
+		if w.isBehind() {
+			continue
+		}
 		for range burst {
 			w.send()
 		}
 	}
+}
+
+func (w *writer) isBehind() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	outstanding := w.next - len(w.acked) - len(w.errors)
+	return outstanding*w.size >= maxBacklog && w.next >= w.tries
+}
+
+// try makes the writer send n more records whatever its backlog, and returns the number of the first.
+func (w *writer) try(n int) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tries = w.next + n
+	return w.next
 }
 
 func (w *writer) send() {
@@ -194,6 +217,8 @@ func fresh(t *testing.T, what string, all []*writer) {
 	})
 }
 
+const triesInSilence = 3
+
 // silence is a moment after which nothing may be acknowledged.
 type silence struct {
 	all  []*writer
@@ -205,7 +230,7 @@ type silence struct {
 func silent(all []*writer) silence {
 	s := silence{all: all}
 	for _, w := range all {
-		s.from = append(s.from, w.sent())
+		s.from = append(s.from, w.try(triesInSilence))
 	}
 	return s
 }
@@ -218,7 +243,7 @@ func (s silence) check(t *testing.T, what string) {
 		if n := w.ackedFrom(s.from[i]); n > 0 {
 			t.Errorf("%s: %d records of %s were acknowledged", what, n, w.name)
 		}
-		if w.sent() < s.from[i]+3 {
+		if w.sent() < s.from[i]+triesInSilence {
 			t.Errorf("%s: %s has tried %d records only", what, w.name, w.sent()-s.from[i])
 		}
 	}
