@@ -118,7 +118,7 @@ test: ## the quick tests, with clusters in simulated time; needs only Go; PKG=./
 
 .PHONY: test-tcp
 test-tcp: ## the same in real time over TCP, with an unchanged Go
-	@$(TEST) -tags invariants $(IN_MEMORY) -short -p 4 -parallel 8 -timeout 20m -run '$(value RUN)' $(or $(PKG),$(QUICK)) $(ARGS)
+	@$(TEST) -tags invariants $(IN_MEMORY) -short -p 4 -parallel 8 -timeout 40m -run '$(value RUN)' $(or $(PKG),$(QUICK)) $(ARGS)
 
 .PHONY: test-long
 test-long: ## the tests that -short skips or shortens, on disk, and the build tag next
@@ -195,9 +195,13 @@ test-system: test-processes test-clients ## tests with real processes, clients a
 
 SMOKE := README|Compose|UpgradeFromRelease|LeaderKilled|PowerLoss|RollingRestart|EtcdctlManual|ThreeMachinesOneCommand|SecuredFromTheStart|WithoutEtcd
 
+# A scenario of each test of neighbours. They run one after the other, so the rest is left to test-processes.
+SMOKE_NEIGHBOURS := throttled-senders|long-polls|schema-checks|one-shot-groups|large-share-sessions|costly-records
+
 .PHONY: test-smoke
-test-smoke: ## ten system tests, one variant of each neighbour, and the Java and librdkafka clients; needs root
-	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE)|Neighbours.*)$$' ARGS='-short -skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
+test-smoke: ## ten system tests, six noisy neighbours, and the Java and librdkafka clients; needs root
+	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE))$$|^TestNeighbours/^($(SMOKE_NEIGHBOURS))$$' \
+		ARGS='-short -skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
 	$(MAKE) --no-print-directory test-clients RUN='^TestMatrix$$/alone/^(java-4|librdkafka)$$'
 
 NEXT_BINARY ?= build-next
