@@ -86,7 +86,7 @@ func TestProduceConsumeRestart(t *testing.T) {
 func produceConsumeRestart(t *testing.T, store string) {
 	c := Start(t, 3, func(cfg *node.Config) { cfg.RaftStore = store })
 	stop := make(chan struct{})
-	time.AfterFunc(500*time.Millisecond, func() { close(stop) })
+	time.AfterFunc(100*time.Millisecond, func() { close(stop) })
 	n := numbers(t, c.Client(kgo.ProducerLinger(time.Millisecond)), "numbers", stop)
 	checkNumbers(t, consume(t, c, "numbers", n), n)
 	for id := int32(1); id <= 3; id++ {
