@@ -155,7 +155,7 @@ lint-%:
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 40m $(filter-out %/torture,$(QUICK))
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 2 -parallel 2 -timeout 60m $(filter-out %/torture,$(QUICK))
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: test-race-core

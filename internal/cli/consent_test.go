@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -224,6 +225,9 @@ func (s *stage) run(t *testing.T, lines ...string) {
 	}
 }
 
+// revisions matches the lines that show etcd's revision, which each status of a node changes.
+var revisions = regexp.MustCompile(`(?m)^(etcd now|\d+ +127\.0\.0\.1:\d+ +\d+ +\d+ ).*\n`)
+
 // witness notes a command's output as soon as that has a text. It must be the same after the attempts.
 func (s *stage) witness(t *testing.T, line, has string) {
 	t.Helper()
@@ -232,7 +236,7 @@ func (s *stage) witness(t *testing.T, line, has string) {
 		if code != 0 || !strings.Contains(said, has) {
 			return fmt.Errorf("exit code %d, and want %q in:\n%s", code, has, said)
 		}
-		s.witnesses[line] = said
+		s.witnesses[line] = revisions.ReplaceAllString(said, "")
 		return nil
 	})
 }
@@ -241,7 +245,9 @@ func (s *stage) checkWitnesses(t *testing.T) {
 	t.Helper()
 	for _, line := range slices.Sorted(maps.Keys(s.witnesses)) {
 		testwait.For(t, line+" to show what it did before", func() error {
-			if _, said := s.script(t, line); said != s.witnesses[line] {
+			_, said := s.script(t, line)
+			said = revisions.ReplaceAllString(said, "")
+			if said != s.witnesses[line] {
 				return fmt.Errorf("it was:\n%s\nand is:\n%s", s.witnesses[line], said)
 			}
 			return nil

@@ -101,7 +101,11 @@ func TestStreamsGiveWayOnlyToSmallerOwners(t *testing.T) {
 	onPort(t, func(t *testing.T, p port) {
 		hog := p.fill("hog", consumePath+"?hang")
 		expect.That(p.status("hog", consumePath), len(hog)).Is(t, 429, 0)
-		p.fill("other", consumePath+"?hang")
+		for range fewPlaces {
+			go p.status("other", consumePath+"?hang")
+			synctest.Wait() // a stream counts for its owner until it has ended
+		}
+		time.Sleep(3 * owner.Patience)
 		expect.That(len(hog) > 0, len(hog) <= fewPlaces/2).Is(t, true, true)
 	})
 }
