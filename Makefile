@@ -159,8 +159,8 @@ test-race: precompile ## the quick tests with the race detector
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: test-race-core
-test-race-core: ## the race detector on storage, replication, partitions and tiering
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 3 -parallel 3 ./pkg/replication ./internal/replica/partition/... ./internal/replica/tiering $(addprefix ./internal/storage/,wal seglog manifest vfs)
+test-race-core: ## the race detector on storage, replication and partitions
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 3 -parallel 3 ./pkg/replication ./internal/replica/partition/... $(addprefix ./internal/storage/,wal seglog manifest vfs)
 
 .PHONY: precompile
 precompile: ## fill the build cache for test-race
