@@ -25,6 +25,9 @@ type cluster struct {
 	t            *testing.T
 	ttl          time.Duration
 	etcdctlFlags []string // credentials, for an etcd that requires them
+
+	// mayStepAside lets clients find a node's Kafka port closed.
+	mayStepAside bool
 }
 
 // newCluster returns a cluster without nodes or etcd.

@@ -108,6 +108,9 @@ func (c *cluster) tryCreate(node int, topic string) (message string, code error)
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic, 1, 1
 	req.Topics = append(req.Topics, rt)
 	resp, err := ask[*kmsg.CreateTopicsResponse](c, node, req)
+	if err != nil && c.mayStepAside {
+		return err.Error(), kerr.BrokerNotAvailable
+	}
 	if err != nil {
 		c.t.Errorf("node %d: create %s: %v", node, topic, err)
 		return "", nil

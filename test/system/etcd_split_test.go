@@ -23,6 +23,7 @@ func TestEtcdSplit(t *testing.T) {
 	torn, etcdURL := x.Etcds[2], x.EtcdURL
 	x.begin()
 
+	x.mayStepAside = true // a node that hears one half can miss the changes of the other
 	torn.MustKill()
 	peers := torn.Args[slices.Index(torn.Args, "--listen-peer-urls")+1]
 	elsewhere := fmt.Sprintf("http://127.0.0.1:%d", harness.Ports(t, 1)[0])
@@ -66,6 +67,8 @@ func TestEtcdSplit(t *testing.T) {
 		x.restore(false, x.HTTP...) // leases expire in either half, so a frozen view may lack any node
 	}
 	x.mended("after")
+	x.mayStepAside = false
+	x.serves()
 	x.finish()
 	if out, err := x.raftsman("cluster", "verify", "--http", x.HTTP[0]); err != nil {
 		t.Errorf("verify: %v\n%s", err, out)

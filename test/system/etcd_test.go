@@ -177,7 +177,7 @@ func (c *cluster) restartAll(sig syscall.Signal) {
 	}
 }
 
-// newClients are producers and a consumer that know one node only.
+// newClients are producers and a consumer that know one node only, unless nodes may step aside.
 func (c *cluster) newClients(via int, topic string) {
 	c.t.Helper()
 	for name, opts := range map[string][]kgo.Opt{
@@ -193,7 +193,11 @@ func (c *cluster) writeAndRead(via int, topic, name string, opts ...kgo.Opt) {
 	ctx, cancel := contextOf(c.t, 30*time.Second)
 	defer cancel()
 	at := time.Now()
-	p, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Kafka[via-1]), kgo.DefaultProduceTopic(topic),
+	seeds := kgo.SeedBrokers(c.Kafka[via-1])
+	if c.mayStepAside {
+		seeds = kgo.SeedBrokers(c.Kafka...)
+	}
+	p, err := kgo.NewClient(append(opts, seeds, kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(250*time.Millisecond))...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -211,7 +215,7 @@ func (c *cluster) writeAndRead(via int, topic, name string, opts ...kgo.Opt) {
 		}
 		offsets[res.Record.Partition] = kgo.NewOffset().At(res.Record.Offset)
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka[via-1]), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}))
+	reader, err := kgo.NewClient(seeds, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}))
 	if err != nil {
 		c.t.Fatal(err)
 	}
