@@ -62,8 +62,8 @@ type Node struct {
 	// MaxBatch is the size of the largest record batch that the node's log takes; 0 if
 	// its version does not tell.
 	MaxBatch int32 `json:"max_batch,omitempty"`
-	// Room is how many bytes its disk has free above --min-free-disk, rounded to two digits
-	// or so; 0: it is not known.
+	// Room is how many bytes its disk has free above --min-free-disk, less what its write-ahead log may
+	// still take, rounded to two digits or so; 0: it is not known.
 	Room int64 `json:"room,omitempty"`
 	// Capacity is that room plus the bytes of its replicas; 0: it is not known.
 	Capacity int64 `json:"capacity,omitempty"`

@@ -87,6 +87,14 @@ func (h *Host) walLimit() int64 {
 	return h.wal.SizeLimit()
 }
 
+// WALGrowth is how many bytes the write-ahead log lacks of WALSizeLimit; 0 with another store.
+func (h *Host) WALGrowth() int64 {
+	if h.wal == nil {
+		return 0
+	}
+	return h.wal.Growth()
+}
+
 // Backlog is for how long the write-ahead log has been given more than its disk takes; 0 if
 // it keeps up, and with another store.
 func (h *Host) Backlog() time.Duration {

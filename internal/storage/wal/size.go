@@ -89,6 +89,14 @@ func (l *Log) SizeLimit() int64 {
 	return l.opts.SizeLimit
 }
 
+// Growth returns how many bytes the files lack of the limit that Open was given. A higher limit needs no room set
+// aside, because it takes only a share of what is free.
+func (l *Log) Growth() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(l.sizing.least-l.sizeLocked(), 0)
+}
+
 // mostSparesLocked grows with the limit, because a round of snapshots frees that much more at once.
 func (l *Log) mostSparesLocked() int { return int(maxSpares * l.opts.SizeLimit / l.sizing.least) }
 

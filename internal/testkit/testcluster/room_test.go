@@ -114,6 +114,33 @@ func TestRepairsLeaveRoomForProducers(t *testing.T) {
 	}
 }
 
+// The log of a node that has taken no records is small, and grows once it has replicas.
+func TestMovesLeaveRoomForTheLog(t *testing.T) {
+	t.Parallel()
+	const records, room = 3000, 6 << 20
+	u := startRoomy(t, 4, func(*node.Config) {})
+	m := u.metadata(t)
+	u.create("events", 1)
+	for range 15 {
+		u.write("events", records/15)
+	}
+	nodes := cluster.NodesOf(u.assignment("events", 0).Replicas)
+	to := 1 + 2 + 3 + 4 - nodes[0] - nodes[1] - nodes[2]
+	u.leaveRoom(to, room)
+	m.await("the sizes", func(v *cluster.View) bool {
+		reportsSize := func(id int32) bool { return v.Status[id].Bytes["events"][0] > records*900 }
+		return v.Nodes[to].Capacity < 2*room && slices.ContainsFunc(nodes, reportsSize)
+	})
+
+	u.putKey("ops/m", fmt.Sprintf(`{"kind":"move","topic":"events","partition":0,"replicas":[%d,%d,%d]}`, nodes[0], nodes[1], to))
+	op := m.await("the verdict", func(v *cluster.View) bool {
+		return v.Ops["m"].State == cluster.OpRefused || v.Ops["m"].State == cluster.OpDone
+	}).Ops["m"]
+	if !strings.Contains(op.Reason, "grow its disk") {
+		t.Errorf("the move is %s: %q", op.State, op.Reason)
+	}
+}
+
 // The receiving node pauses a move by itself, gives its space back, and resumes when there is room.
 func TestMovePausesWithoutEtcd(t *testing.T) {
 	t.Parallel()
