@@ -62,13 +62,15 @@ type Node struct {
 	// MaxBatch is the size of the largest record batch that the node's log takes; 0 if
 	// its version does not tell.
 	MaxBatch int32 `json:"max_batch,omitempty"`
-	// Room is how many bytes its disk has free above --min-free-disk, less what its write-ahead log may
-	// still take, rounded to two digits or so; 0: it is not known.
+	// Room is how many bytes its disk has free above --min-free-disk, rounded to two digits
+	// or so; 0: it is not known.
 	Room int64 `json:"room,omitempty"`
 	// Capacity is that room plus the bytes of its replicas; 0: it is not known.
 	Capacity int64 `json:"capacity,omitempty"`
 	// Staged is how many bytes its unfinished snapshot transfers have received, rounded likewise.
 	Staged int64 `json:"staged,omitempty"`
+	// WALGrowth is how much of the room its write-ahead log may still take, rounded likewise.
+	WALGrowth int64 `json:"wal_growth,omitempty"`
 	// MaxReplicas is how many replicas it may be given; 0: any number.
 	MaxReplicas int `json:"max_replicas,omitempty"`
 	// OpenListeners serve Kafka clients without TLS. A node without security names only its gateway's.

@@ -150,9 +150,6 @@ func (n *Node) openReplication(strict bool) (err error) {
 	if err != nil {
 		return datadir.WithRemedy(err)
 	}
-	if c.WALDir == "" {
-		n.disks.Data.LogGrowth = n.host.WALGrowth
-	}
 	net := n.host.Net()
 	net.SetLevel(n.store.View().Level.Level)
 	n.guard.Attach(net)

@@ -114,6 +114,9 @@ func (n *Node) self() cluster.Node {
 		Flags: n.cfg.clusterFlags(), OpenListeners: n.openListeners(),
 	}
 	me.Staged = cluster.Round(n.replicas.Staged())
+	if n.cfg.WALDir == "" {
+		me.WALGrowth = cluster.Round(n.host.WALGrowth())
+	}
 	me.StoreID, me.StoreError = n.tierStore.Registration()
 	if len(listeners) > 1 {
 		me.Listeners = listeners

@@ -87,7 +87,7 @@ func (h *Host) walLimit() int64 {
 	return h.wal.SizeLimit()
 }
 
-// WALGrowth is how many bytes the write-ahead log lacks of WALSizeLimit; 0 with another store.
+// WALGrowth is by how many bytes the write-ahead log may still grow within WALSizeLimit; 0 with another store.
 func (h *Host) WALGrowth() int64 {
 	if h.wal == nil {
 		return 0

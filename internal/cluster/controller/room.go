@@ -26,18 +26,22 @@ func (f footprint) plus(other footprint) footprint {
 // disk is a node's space for replicas.
 type disk struct {
 	capacity int64     // see diskspace.Ledger.Capacity; 0: unknown, so everything fits
+	forLog   int64     // the part of it that the write-ahead log is planned to grow into
 	used     footprint // also by replicas that are on their way in or out
 	arriving int64     // bytes of the replicas that are on their way in
 	staged   int64     // the part of them that it has received
 	demand   growths   // of all its replicas
 }
 
+// plannedCapacity is the capacity after the write-ahead log has grown.
+func (d disk) plannedCapacity() int64 { return d.capacity - d.forLog }
+
 // spare returns how many planned bytes may be added.
 func (d disk) spare() int64 {
 	if d.capacity == 0 {
 		return math.MaxInt64
 	}
-	return diskspace.Spare(d.capacity, d.used.planned())
+	return diskspace.Spare(d.plannedCapacity(), d.used.planned())
 }
 
 // fits is the rule for room.
@@ -50,6 +54,7 @@ func (d disk) fits(f footprint) bool {
 // fitsToday is fits if nothing were to grow.
 func (d disk) fitsToday(f footprint) bool {
 	d.used.growth = 0
+	d.forLog = 0
 	return d.fits(footprint{bytes: f.bytes})
 }
 
@@ -76,11 +81,11 @@ func (w *world) staysEmptiest(n *node, f footprint) bool {
 		if peer == n || peer.disk.capacity == 0 || peer.replicas == 0 {
 			continue
 		}
-		capacity := n.disk.capacity
+		capacity := n.disk.plannedCapacity()
 		if planned <= peer.disk.used.planned() {
 			capacity += capacity / 16 // equal disks report capacities that differ a little
 		}
-		if float64(planned)/float64(capacity) > float64(peer.disk.used.planned())/float64(peer.disk.capacity) {
+		if float64(planned)/float64(capacity) > float64(peer.disk.used.planned())/float64(peer.disk.plannedCapacity()) {
 			return false
 		}
 		peers++
@@ -191,6 +196,7 @@ func (d *disk) takeReport(reg cluster.Node) {
 	default:
 		d.capacity = reg.Capacity
 		d.used.bytes = max(d.used.bytes, reg.Capacity-reg.Room)
+		d.forLog = min(max(reg.WALGrowth, 0), reg.Capacity/2) // a limit that the disk cannot hold must not stop all moves
 	}
 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,18 +13,30 @@ import (
 type shortage struct {
 	partitions int
 	footprint
+	overplanned int64 // see leastOverplanned
 }
 
 func (s *shortage) add(other shortage) {
 	s.partitions += other.partitions
 	s.footprint = s.plus(other.footprint)
+	s.overplanned = max(s.overplanned, other.overplanned)
 }
 
 // missing returns how much disk space would hold it.
 func (s shortage) missing() int64 { return diskspace.CapacityFor(s.planned()) }
 
 func (s shortage) String() string {
-	return fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth", roughly(s.missing()), roughly(s.bytes))
+	text := fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth", roughly(s.missing()), roughly(s.bytes))
+	if s.overplanned > 0 {
+		text += fmt.Sprintf(", and at least %s more if it is added to a disk that is in use", roughly(diskspace.CapacityFor(s.overplanned)))
+	}
+	return text
+}
+
+// leastOverplanned returns by how many planned bytes even the best of some nodes breaks the rule for room already.
+func leastOverplanned(candidates []*node) int64 {
+	best := slices.MaxFunc(candidates, func(a, b *node) int { return cmp.Compare(a.disk.spare(), b.disk.spare()) })
+	return max(-best.disk.spare(), 0)
 }
 
 // shortage returns the shortage of one replica of the raft group.
@@ -117,6 +130,7 @@ func (w *world) tryRehome(g *raftGroup) (left shortage) {
 			left.add(shortage{partitions: 1, footprint: f})
 		}
 	}
+	left.overplanned = leastOverplanned(candidates)
 	return left
 }
 
@@ -145,11 +159,17 @@ func (w *world) tryPlace(candidates []*node, f footprint) bool {
 
 // noteUnraised notes a raft group that finds no node for a further replica, if space is the reason.
 func (w *world) noteUnraised(g *raftGroup, taken []*node) {
-	lacksSpace := func(n *node) bool { return !slices.Contains(taken, n) && !n.disk.fits(g.footprint()) }
-	if !g.unraised && slices.ContainsFunc(w.candidatesFor(g), lacksSpace) {
-		g.unraised = true
-		w.unraised.add(g.shortage())
+	if g.unraised {
+		return
 	}
+	short := slices.DeleteFunc(w.candidatesFor(g), func(n *node) bool { return slices.Contains(taken, n) || n.disk.fits(g.footprint()) })
+	if len(short) == 0 {
+		return
+	}
+	g.unraised = true
+	s := g.shortage()
+	s.overplanned = leastOverplanned(short)
+	w.unraised.add(s)
 }
 
 // reportShortage reports how much space is missing for all the replicas that are due.

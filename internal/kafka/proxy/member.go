@@ -64,7 +64,7 @@ func (v *view) watch(ctx context.Context, m *member) {
 		if beats > 0 && closedByNode(err) { // if the node has stopped, the next connection fails
 			continue
 		}
-		if err == context.DeadlineExceeded { // one that is wrapped says what has timed out
+		if err == context.DeadlineExceeded { // not errors.Is: a wrapped one already says what has timed out
 			err = fmt.Errorf("no response within %v", heartbeatLimit)
 		}
 		if v.lost(m, err) {

@@ -129,13 +129,13 @@ func (m *Monitor) Full() bool { return m.full.Load() }
 // FreeBytes is the free space at the last check.
 func (m *Monitor) FreeBytes() int64 { return m.Disks.Data.State().Free }
 
-// Room is the rounded diskspace.Ledger.Room of the data directory, or 0 if that is unknown.
+// Room is how many bytes are free above --min-free-disk, or 0 if that is unknown.
 func (m *Monitor) Room() int64 {
 	s := m.Disks.Data.State()
 	if s == (diskspace.State{}) {
 		return 0
 	}
-	return cluster.Round(max(m.Disks.Data.Room(s.Free), 1))
+	return cluster.Round(max(s.Free-m.Disks.Data.Below[diskspace.Full], 1))
 }
 
 // SlowMS is what a write takes while the disk is much slower than those of others, and else 0.

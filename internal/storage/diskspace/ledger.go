@@ -84,8 +84,6 @@ type Ledger struct {
 	Due chan struct{}
 	// Stored, if not nil, returns the bytes of the node's replicas. Without it, moves are not limited.
 	Stored func() int64
-	// LogGrowth, if not nil, returns the bytes that a write-ahead log on this volume may still take.
-	LogGrowth func() int64
 
 	promised, writing atomic.Int64
 	failed            atomic.Pointer[time.Time]

@@ -32,18 +32,8 @@ type capacity struct {
 	at    time.Time
 }
 
-// Room returns how many of some free bytes replicas could take before the volume is Full. It leaves out what the
-// write-ahead log may still take, because the log of a new node grows as soon as its replicas are written to.
-func (l *Ledger) Room(free int64) int64 {
-	room := free - l.Below[Full]
-	if l.LogGrowth != nil {
-		room -= l.LogGrowth()
-	}
-	return room
-}
-
-// Capacity returns the bytes that the node's replicas take, plus their Room. Other files do not count, so it suits
-// a shared volume too. It is some seconds old, and 0 if unknown.
+// Capacity returns the bytes that the node's replicas take, plus those that they could take before the volume
+// is Full. Other files do not count, so it suits a shared volume too. It is some seconds old, and 0 if unknown.
 func (l *Ledger) Capacity() int64 {
 	if l == nil || l.Stored == nil {
 		return 0
@@ -56,7 +46,7 @@ func (l *Ledger) Capacity() int64 {
 	if !ok {
 		return 0
 	}
-	now := &capacity{bytes: stored + max(l.Room(free), 1), at: time.Now()}
+	now := &capacity{bytes: stored + max(free-l.Below[Full], 1), at: time.Now()}
 	l.capacity.Store(now)
 	return now.bytes
 }
@@ -69,7 +59,7 @@ func (l *Ledger) AdmitMove(bytes int64) error {
 		return nil
 	}
 	free, ok := l.free()
-	room := l.Room(free)
+	room := free - l.Below[Full]
 	if !ok || room-l.promised.Load()-bytes >= keep {
 		return nil
 	}
@@ -77,5 +67,5 @@ func (l *Ledger) AdmitMove(bytes int64) error {
 	if room < keep {
 		cause = syscall.ENOSPC
 	}
-	return fmt.Errorf("the move pauses, because it must leave %d of the node's %d bytes of room to producers: %w", keep, max(room, 0), cause)
+	return fmt.Errorf("the move pauses, because it must leave %d of the %d bytes above --min-free-disk to producers: %w", keep, max(room, 0), cause)
 }

@@ -89,8 +89,8 @@ func (l *Log) SizeLimit() int64 {
 	return l.opts.SizeLimit
 }
 
-// Growth returns how many bytes the files lack of the limit that Open was given. A higher limit needs no room set
-// aside, because it takes only a share of what is free.
+// Growth returns by how many bytes the files may still grow within the configured limit. A limit that has risen
+// with the write rate needs no room set aside, because it takes only a share of what is free.
 func (l *Log) Growth() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

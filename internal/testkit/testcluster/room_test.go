@@ -136,7 +136,7 @@ func TestMovesLeaveRoomForTheLog(t *testing.T) {
 	op := m.await("the verdict", func(v *cluster.View) bool {
 		return v.Ops["m"].State == cluster.OpRefused || v.Ops["m"].State == cluster.OpDone
 	}).Ops["m"]
-	if !strings.Contains(op.Reason, "grow its disk") {
+	if !strings.Contains(op.Reason, "--force") {
 		t.Errorf("the move is %s: %q", op.State, op.Reason)
 	}
 }
