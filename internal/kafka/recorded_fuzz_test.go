@@ -57,14 +57,15 @@ func FuzzRecorded(f *testing.F) {
 		}
 	}
 	if fuzzing {
-		for _, s := range systematic() {
-			f.Add(s)
-		}
 		for id := range seeds() {
 			if id == 0 || seeds()[id].key != seeds()[id-1].key { // one of each API
-				f.Add([]byte{byte(id >> 8), byte(id), 0, 1, setLength, 0, 0, mostOfProduce})
-				f.Add([]byte{byte(id >> 8), byte(id), 0, 1, setLength, 0, 0, mostOfOthers})
+				// The node reads a body only once its first 16 KiB have come.
+				f.Add([]byte{byte(id >> 8), byte(id), 0, 2, multiply, 0, 0, mostTimes, setLength, 0, 0, mostOfProduce})
+				f.Add([]byte{byte(id >> 8), byte(id), 0, 2, multiply, 0, 0, mostTimes, setLength, 0, 0, mostOfOthers})
 			}
+		}
+		for _, s := range systematic() {
+			f.Add(s)
 		}
 	}
 	for _, s := range sequences() {

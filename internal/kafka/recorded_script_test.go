@@ -52,6 +52,9 @@ const (
 // without is how often multiply has an element that it takes away.
 const without = 17
 
+// mostTimes lets multiply fill a request.
+const mostTimes = 16
+
 const (
 	maxRequests = 12       // of a script
 	maxEdits    = 8        // of a request
