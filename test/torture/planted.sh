@@ -3,7 +3,7 @@
 # plausible mistake into a copy of the code, nodes that are processes of the patched
 # binary are tortured by the unpatched one, with other seeds until it finds a violation.
 # A patch can name another checker in a line that begins with "Found by": the simulation, the
-# simulation with the operator, the simulation of switches or of crowded disks, or the sweep of some generated faults.
+# simulation of switches or of crowded disks, or the sweep of some generated faults.
 #
 #   test/torture/planted.sh [NAME...]
 #
@@ -29,10 +29,9 @@ simulate() {
 	(cd "$work/tree" && overlay=$(go run ./internal/testkit/simgo) &&
 		go test ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./test/simulation)
 	mkdir -p "$work/tmp"
-	local operator kind
+	local kind
 	kind=$(sed -nE 's/^Found by the simulation of (switches|crowded).*/\1/p' "$patch")
-	operator=$(grep -c '^Found by the simulation with the operator' "$patch" || true)
-	(cd "$work/tree/test/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator RAFTSMAN_KIND=$kind timeout "$limit" \
+	(cd "$work/tree/test/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=0 RAFTSMAN_KIND=$kind timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
 	sed -nE 's/^ +run_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }

@@ -175,9 +175,10 @@ type demand struct {
 }
 
 func (y *yardstick) demands() []demand {
+	useEvicted := func(ctx context.Context) error { return y.writeAndRead(ctx, y.evicted, yardstickPartitions) }
 	return []demand{
 		{"use a local topic", false, patience, func(ctx context.Context) error { return y.writeAndRead(ctx, y.local, yardstickPartitions) }},
-		{"use an evicted topic", false, patience, func(ctx context.Context) error { return y.writeAndRead(ctx, y.evicted, yardstickPartitions) }},
+		{"use an evicted topic", false, patience, useEvicted},
 		{"enter at each ready node", false, patience, func(ctx context.Context) error { return y.enterAtReadyNodes(ctx, y.local) }},
 		{"use a group and a queue", false, patience, func(ctx context.Context) error { return y.consume(ctx, y.local) }},
 		{"commit a transaction", false, patience, y.transact},
@@ -185,6 +186,7 @@ func (y *yardstick) demands() []demand {
 		{"write in bulk", false, patience, y.writeBulk},
 		// A leader keeps the segments of a snapshot transfer until that has made no progress for two minutes.
 		{"free the disks", false, 4 * patience, y.awaitShrinking},
+		{"read what was evicted meanwhile", false, patience, useEvicted},
 		{"find an idle group's offsets", false, patience, y.findIdleOffsets},
 	}
 }
