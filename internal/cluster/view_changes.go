@@ -87,7 +87,8 @@ func (d *draft) aspectsOf(k parsedKey) Aspects {
 
 func (n Node) withoutLoad() Node {
 	n.Leads, n.Replicas, n.Load, n.Room, n.ModRevision = 0, 0, 0, 0, 0
-	n.Capacity, n.Staged, n.WALGrowth = 0, 0, 0
+	n.Capacity, n.Staged = 0, 0
+	n.WALGrowth = 0
 	return n
 }
 

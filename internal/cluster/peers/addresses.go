@@ -119,7 +119,8 @@ func (p *Directory) Save(at SavedTime) {
 	all = slices.DeleteFunc(all, func(o cluster.Node) bool { return o.Node == p.Self })
 	for i := range all {
 		all[i].Leads, all[i].Replicas, all[i].Load, all[i].Room, all[i].State = 0, 0, 0, 0, cluster.StateReady
-		all[i].Capacity, all[i].Staged, all[i].WALGrowth = 0, 0, 0
+		all[i].Capacity, all[i].Staged = 0, 0
+		all[i].WALGrowth = 0
 	}
 	addresses, err := json.Marshal(all)
 	if err != nil || string(addresses) == p.written && at == p.saved {
