@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -13,7 +14,7 @@ import (
 	"text/tabwriter"
 )
 
-// figureOrder is in which order figures are shown.
+// figureOrder is in which order figures are shown. Those that it does not name follow, by name.
 var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "max_ms", "p99_ms.alone", "ack_p99_ms", "commit_p99_ms", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
 	"volume_writes", "volume_mb_s", "device_writes", "device_mb_s", "device_bytes", "compact_s", "rebuild_s", "rebuild_mib_s", "copy_s", "of_copy", "local_mib",
 	"read_mib_s", "sequential_mib_s", "parallel_mib_s", "of_sequential", "of_parallel", "write_puts_gib", "write_gets_gib", "read_gets_gib", "uploaded",
@@ -24,6 +25,19 @@ var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p5
 	"add_s", "drain_s", "leases_lost", "etcd_mib", "etcd_puts_s", "etcd_kib_s",
 	"change_ms", "change_ms.empty", "change_ms.gross", "change_kib",
 	"server_cores", "client_cores", "p99_ms.growth", "mib.growth", "goroutines.growth", "failed", "resent"}
+
+// names returns the names of all figures, in the order in which they are shown.
+func (f figures) names() []string {
+	place := func(name string) int {
+		if i := slices.Index(figureOrder, name); i >= 0 {
+			return i
+		}
+		return len(figureOrder)
+	}
+	return slices.SortedFunc(maps.Keys(f), func(a, b string) int {
+		return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a, b))
+	})
+}
 
 // ratioOf are the figures whose ratio to raftsman's is shown.
 var ratioOf = []string{"rate", "p50_ms", "p99_ms", "gap_ms", "node_cores", "node_mib", "restart_s", "servers_us"}
@@ -150,15 +164,11 @@ func printWorkload(w io.Writer, name string, of map[string]*summary) {
 	fmt.Fprintf(w, "\n%s\n", name)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	defer t.Flush()
-	var shown []string
-	for _, fig := range figureOrder {
-		for _, s := range of {
-			if _, ok := s.median[fig]; ok {
-				shown = append(shown, fig)
-				break
-			}
-		}
+	found := make(figures)
+	for _, s := range of {
+		maps.Copy(found, s.median)
 	}
+	shown := found.names()
 	fmt.Fprintf(t, "\trounds\tdiscarded\tfailed\t%s\t\n", strings.Join(shown, "\t"))
 	for _, system := range systems {
 		s := of[system.name]

@@ -99,6 +99,19 @@ func TestComparisonIsPrinted(t *testing.T) {
 	}
 }
 
+func TestEveryFigureIsShown(t *testing.T) {
+	r := round{Workload: "validated:4", System: "raftsman", Figures: figures{"json_ratio": 0.5, "avro_ratio": 0.8, "p99_ms": 7, "rate": 100}}
+	if want := " rate=100 p99_ms=7 avro_ratio=0.8 json_ratio=0.5 "; !strings.Contains(r.line(), want) {
+		t.Errorf("no %q in %q", want, r.line())
+	}
+	var b strings.Builder
+	printComparison(&b, summarise([]round{r}))
+	table := strings.Join(strings.Fields(b.String()), " ")
+	if want := "rate p99_ms avro_ratio json_ratio raftsman 1 0 0 100 7 0.8 0.5 "; !strings.Contains(table, want) {
+		t.Errorf("no %q in\n%s", want, &b)
+	}
+}
+
 func TestResultsAreReadBack(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "r.jsonl")
 	f, err := os.Create(path)

@@ -57,10 +57,8 @@ type round struct {
 // line is for people who watch.
 func (r round) line() string {
 	s := fmt.Sprintf("%-15s %-17s round %d.%d:", r.Workload, r.System, r.Round, r.Try)
-	for _, name := range figureOrder {
-		if v, ok := r.Figures[name]; ok {
-			s += fmt.Sprintf(" %s=%s", name, number(v))
-		}
+	for _, name := range r.Figures.names() {
+		s += fmt.Sprintf(" %s=%s", name, number(r.Figures[name]))
 	}
 	s += fmt.Sprintf(" others=%.2f acked=%d read=%d", r.Usage.foreign(), r.Verdict.Acked, r.Verdict.Read)
 	if r.Discarded != "" {
