@@ -380,6 +380,8 @@ bench-interfaces: build-bench ## each feature through each interface, against kc
 	bin/bench interfaces $(ARGS)
 
 .PHONY: test-bench
-test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; of Kafka with KAFKA_JARS=DIR
+test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; needs Java and Maven
 	./test/install-minio.sh >/dev/null
-	cd test/bench && ../failures.sh go test -count=1 -timeout 10m -v ./...
+	KAFKA_JARS="$$(./test/clients/java/jars.sh)" && CONNECT_JARS="$$(./test/clients/java/jars.sh connect)" && \
+	export KAFKA_JARS CONNECT_JARS && \
+	cd test/bench && ../failures.sh go test -count=1 -timeout 20m -v ./...

@@ -124,7 +124,7 @@ func mirrorTopic(ctx context.Context, e *env, source *kafkaClient) (stop func() 
 		return nil, err
 	}
 	_, err = e.settled(ctx, 3*time.Minute)
-	return func() error { return errors.Join(run("promote", "--force", "--yes"), run("delete")) }, err
+	return func() error { return errors.Join(run("promote", "--force", "--yes"), run("delete", "--yes")) }, err
 }
 
 // copyBacklog copies all records, and measures from 10% of them to 80%: by then all partitions
