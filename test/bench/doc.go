@@ -27,9 +27,9 @@
 //	make bench-peers ARGS="-systems raftsman,kafka -workloads share:1,share:32 -kafka-jars $(test/clients/java/jars.sh) \
 //	    -size 256 -read-batch 100 -read-bytes 268435456 -rounds 3 -round 4s -warm 1s -jvm-warm 3m -fill-cache=false -others 0.6"
 //
-//	make bench-peers ARGS="-systems raftsman,mirrormaker -workloads mirror:16,mirror:1000 \
+//	make bench-peers ARGS="-systems raftsman,mirrormaker -workloads mirror:16 \
 //	    -kafka-jars $(test/clients/java/jars.sh) -connect-jars $(test/clients/java/jars.sh connect) \
-//	    -rounds 3 -jvm-warm 90s -fill-cache=false -others 0.6"
+//	    -rounds 3 -jvm-warm 40s -fill-cache=false -others 0.6"
 //
 // Where things are: rounds.go is the run; work_*.go are the workloads, on load.go, which keeps
 // messages outstanding; system.go with system_*.go starts and stops processes; client_*.go talk
