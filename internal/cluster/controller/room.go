@@ -25,16 +25,17 @@ func (f footprint) plus(other footprint) footprint {
 
 // disk is a node's space for replicas.
 type disk struct {
-	capacity int64     // see diskspace.Ledger.Capacity; 0: unknown, so everything fits
-	forLog   int64     // the part of it that the write-ahead log is planned to grow into
-	used     footprint // also by replicas that are on their way in or out
-	arriving int64     // bytes of the replicas that are on their way in
-	staged   int64     // the part of them that it has received
-	demand   growths   // of all its replicas
+	capacity  int64     // see diskspace.Ledger.Capacity; 0: unknown, so everything fits
+	logGrowth int64     // what the write-ahead log may still grow by
+	used      footprint // also by replicas that are on their way in or out
+	arriving  int64     // bytes of the replicas that are on their way in
+	staged    int64     // the part of them that it has received
+	demand    growths   // of all its replicas
 }
 
-// plannedCapacity is the capacity after the write-ahead log has grown.
-func (d disk) plannedCapacity() int64 { return d.capacity - d.forLog }
+// plannedCapacity is the capacity after the write-ahead log has grown. The log gets at most half, because a limit
+// that the disk cannot hold must not stop all moves.
+func (d disk) plannedCapacity() int64 { return d.capacity - min(d.logGrowth, d.capacity/2) }
 
 // spare returns how many planned bytes may be added.
 func (d disk) spare() int64 {
@@ -54,7 +55,7 @@ func (d disk) fits(f footprint) bool {
 // fitsToday is fits if nothing were to grow.
 func (d disk) fitsToday(f footprint) bool {
 	d.used.growth = 0
-	d.forLog = 0
+	d.logGrowth = 0
 	return d.fits(footprint{bytes: f.bytes})
 }
 
@@ -196,7 +197,7 @@ func (d *disk) takeReport(reg cluster.Node) {
 	default:
 		d.capacity = reg.Capacity
 		d.used.bytes = max(d.used.bytes, reg.Capacity-reg.Room)
-		d.forLog = min(max(reg.WALGrowth, 0), reg.Capacity/2) // a limit that the disk cannot hold must not stop all moves
+		d.logGrowth = max(reg.WALGrowth, 0)
 	}
 }
 

@@ -13,30 +13,40 @@ import (
 type shortage struct {
 	partitions int
 	footprint
-	overplanned int64 // see leastOverplanned
+	overplanned int64 // by how many planned bytes even the best candidate breaks the rule for room already
+	logGrowth   int64 // what the write-ahead log of that candidate may still grow by
 }
 
 func (s *shortage) add(other shortage) {
 	s.partitions += other.partitions
 	s.footprint = s.plus(other.footprint)
 	s.overplanned = max(s.overplanned, other.overplanned)
+	s.logGrowth = max(s.logGrowth, other.logGrowth)
+}
+
+// spaceFor returns how much disk space makes room for so many planned bytes. The log takes up to half of it.
+func (s shortage) spaceFor(planned int64) int64 {
+	capacity := diskspace.CapacityFor(planned)
+	return capacity + min(s.logGrowth, capacity)
 }
 
 // missing returns how much disk space would hold it.
-func (s shortage) missing() int64 { return diskspace.CapacityFor(s.planned()) }
+func (s shortage) missing() int64 { return s.spaceFor(s.planned()) }
 
 func (s shortage) String() string {
 	text := fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth", roughly(s.missing()), roughly(s.bytes))
 	if s.overplanned > 0 {
-		text += fmt.Sprintf(", and at least %s more if it is added to a disk that is in use", roughly(diskspace.CapacityFor(s.overplanned)))
+		more := s.spaceFor(s.planned()+s.overplanned) - s.missing()
+		text += fmt.Sprintf(", and at least %s more if it is added to a disk that is in use", roughly(more))
 	}
 	return text
 }
 
-// leastOverplanned returns by how many planned bytes even the best of some nodes breaks the rule for room already.
-func leastOverplanned(candidates []*node) int64 {
+// noteBestOf notes what the candidate with the most room needs besides the space for the replicas.
+func (s *shortage) noteBestOf(candidates []*node) {
 	best := slices.MaxFunc(candidates, func(a, b *node) int { return cmp.Compare(a.disk.spare(), b.disk.spare()) })
-	return max(-best.disk.spare(), 0)
+	s.overplanned = max(-best.disk.spare(), 0)
+	s.logGrowth = best.disk.logGrowth
 }
 
 // shortage returns the shortage of one replica of the raft group.
@@ -130,7 +140,7 @@ func (w *world) tryRehome(g *raftGroup) (left shortage) {
 			left.add(shortage{partitions: 1, footprint: f})
 		}
 	}
-	left.overplanned = leastOverplanned(candidates)
+	left.noteBestOf(candidates)
 	return left
 }
 
@@ -168,7 +178,7 @@ func (w *world) noteUnraised(g *raftGroup, taken []*node) {
 	}
 	g.unraised = true
 	s := g.shortage()
-	s.overplanned = leastOverplanned(short)
+	s.noteBestOf(short)
 	w.unraised.add(s)
 }
 
