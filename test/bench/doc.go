@@ -12,8 +12,8 @@
 // Kafka is emptied instead of stopped (deployment.go), so that it stays warm (warmup.go).
 //
 // In the figures of docs/performance.md, each round has a new topic. Kafka warms up for at least three
-// minutes, and until its rate stops rising. A round counts only if other processes and steal time took
-// fewer cores than -others, and every retained record was read back.
+// minutes in all, and in its first round of each workload until its rate stops rising. A round counts only if
+// other processes and steal time took fewer cores than -others, and every retained record was read back.
 //
 //   - pipelined keeps 1,024 records in flight without linger, and keyed lingers for 5 ms.
 //   - A backlog has 1 GiB in batches of 16 records, and four consumers.
