@@ -37,6 +37,11 @@ type disk struct {
 // that the disk cannot hold must not stop all moves.
 func (d disk) plannedCapacity() int64 { return d.capacity - min(d.logGrowth, d.capacity/2) }
 
+// capacityWithLog is the inverse of plannedCapacity.
+func capacityWithLog(plannedCapacity, logGrowth int64) int64 {
+	return plannedCapacity + min(logGrowth, plannedCapacity)
+}
+
 // spare returns how many planned bytes may be added.
 func (d disk) spare() int64 {
 	if d.capacity == 0 {

@@ -3,9 +3,11 @@ package controller
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/storage/diskspace"
 )
 
@@ -24,22 +26,42 @@ func (s *shortage) add(other shortage) {
 	s.logGrowth = max(s.logGrowth, other.logGrowth)
 }
 
-// spaceFor returns how much disk space makes room for so many planned bytes. The log takes up to half of it.
+// spaceFor returns how much disk space makes room for so many planned bytes.
 func (s shortage) spaceFor(planned int64) int64 {
-	capacity := diskspace.CapacityFor(planned)
-	return capacity + min(s.logGrowth, capacity)
+	return capacityWithLog(diskspace.CapacityFor(planned), s.logGrowth)
 }
 
 // missing returns how much disk space would hold it.
 func (s shortage) missing() int64 { return s.spaceFor(s.planned()) }
 
 func (s shortage) String() string {
-	text := fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth", roughly(s.missing()), roughly(s.bytes))
+	uses := "replicas and their expected growth"
+	if s.logGrowth > 0 {
+		uses = "replicas, their expected growth and that of the write-ahead log"
+	}
+	text := fmt.Sprintf("about %s of disk space is missing for %s of %s", roundedUp(s.missing()), roughly(s.bytes), uses)
 	if s.overplanned > 0 {
 		more := s.spaceFor(s.planned()+s.overplanned) - s.missing()
-		text += fmt.Sprintf(", and at least %s more if it is added to a disk that is in use", roughly(more))
+		text += fmt.Sprintf(", and about %s more if it is added to a disk that is in use", roundedUp(more))
 	}
 	return text
+}
+
+// roundedUp formats bytes with two digits, and never as less, so that adding the space that it names is enough.
+func roundedUp(bytes int64) string {
+	unit := int64(1)
+	for bytes/unit >= 1024 {
+		unit *= 1024
+	}
+	step := float64(unit)
+	switch {
+	case bytes/unit >= 100:
+		step *= 10
+	case bytes/unit < 10 && unit > 1:
+		step /= 10
+	}
+	steps := math.Ceil(float64(bytes) / step)
+	return health.Size(int64(steps * step))
 }
 
 // noteBestOf notes what the candidate with the most room needs besides the space for the replicas.
