@@ -88,6 +88,16 @@ func (l *lag) untold(term, follower uint64, younger time.Duration, now time.Time
 	return l.calm.IsZero() && (m == nil || m.reached.IsZero()) && now.Sub(l.began) <= younger
 }
 
+// noteProgress looks at replicas now, so that InSync need not wait for the next scan. A move needs that for the
+// replica that it promotes, and again if it hands the leadership over.
+func (g *Group) noteProgress(replicas []uint64) {
+	for _, id := range replicas {
+		if match, ok := g.answers(id); ok {
+			g.lag.note(g.Status().Term, id, match, g.raft.LastIndex(), time.Now())
+		}
+	}
+}
+
 // InSync returns the voters that lately, not longer ago than lag, had all that
 // the leader's log held then, and still answer. Only the leader knows; others
 // return nil. A new leader has seen nothing of them yet: those that were in sync before,

@@ -72,6 +72,7 @@ func (g *Group) moveMembership(ctx context.Context) {
 		g.reached.Store(target)
 		return
 	}
+	g.noteProgress(target.Replicas)
 	// What the group has reached is known for sure once all of earlier terms was
 	// applied: else a target that it has left behind would be taken for a new one.
 	if g.appliedIn != status.Term {
@@ -105,6 +106,7 @@ func (g *Group) moveMembership(ctx context.Context) {
 	}
 	g.log.Info("changed the membership of the raft group", "step", step.kind, "of", step.replica, "epoch", target.Epoch, "generation", target.Generation)
 	if step.kind == stepRecord {
+		g.noteProgress(target.Replicas)
 		select {
 		case g.host.targetReached <- struct{}{}:
 		default:
@@ -136,9 +138,6 @@ func (g *Group) take(s step, target *Target) error {
 		}
 		return g.await(g.raft.AddNonvoter(id, addr, 0, stepTimeout))
 	case stepPromote:
-		if match, ok := g.answers(s.replica); ok { // InSync need not wait for the next scan
-			g.lag.note(g.Status().Term, s.replica, match, g.raft.LastIndex(), time.Now())
-		}
 		return g.await(g.raft.AddVoter(id, addr, 0, stepTimeout))
 	case stepRemove:
 		term := g.status.Load().Term

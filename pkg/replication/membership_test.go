@@ -301,3 +301,14 @@ func TestTargetsAreReachedInOrder(t *testing.T) {
 		equal(t, tuple(g.reached.Load() == g.target.Load(), g.rounds.of[30] == nil), "[true true]")
 	})
 }
+
+// TestInSyncIsKnownWhenAMoveEnds: the peers are told at that moment, also by a leader that no scan has visited yet.
+func TestInSyncIsKnownWhenAMoveEnds(t *testing.T) {
+	running(t, 4, func(t *testing.T, h *hosts) {
+		must(t, h.lead().Transfer(20))
+		pass(moment)
+		h.group[2].SetTarget(Target{Epoch: 1, Generation: 2, Replicas: []uint64{20, 30, 40}})
+		pass(moment)
+		equal(t, tuple(len(h.up[2].TargetReached()), h.group[2].InSync(time.Hour, nil)), "[1 [20 30 40]]")
+	})
+}
