@@ -107,9 +107,9 @@ func lagging(in *Input) (found []Finding) {
 	for i := range in.Partitions {
 		switch p := &in.Partitions[i]; {
 		case p.Leader < 0 || p.minority:
-		case p.Moving:
+		case p.Moving && !p.waitsForCopy():
 			moving.add(p, "", "")
-		case p.unconfirmed: // it is new, and its followers may not have opened it yet
+		case p.unconfirmed && !p.Moving: // it is new, and its followers may not have opened it yet
 		case slices.ContainsFunc(p.Lagging, func(id int32) bool { return slices.Contains(broken, linkOf(id, p.Leader)) }):
 			unreached.add(p, "", "", append(slices.Clip(p.Lagging), p.Leader)...)
 		case len(p.Lagging) > 0:
@@ -139,6 +139,12 @@ func lagging(in *Input) (found []Finding) {
 		})
 	}
 	return found
+}
+
+// waitsForCopy reports whether a partition has too few replicas in sync until one has caught up. In a rebuild it
+// does. In an ordinary move it does not, because the replica that leaves is still in sync.
+func (p *Partition) waitsForCopy() bool {
+	return len(p.Lagging) > 0 && len(p.caughtUp) < len(p.Replicas)
 }
 
 // wiped finds replicas whose node came back with an empty disk.

@@ -23,6 +23,7 @@ type world struct {
 	silent map[int32]time.Time
 	none   map[string]bool    // partitions without a leader
 	lag    map[string][]int32 // nodes not in sync
+	moves  map[string]bool    // partitions whose former replicas are still members
 	met    []cluster.Node
 }
 
@@ -37,7 +38,7 @@ func newWorld() *world {
 				Ops: map[string]cluster.Op{}, Wishes: map[int32]cluster.NodeWish{}, Broken: map[string]string{},
 			}},
 		},
-		silent: map[int32]time.Time{}, none: map[string]bool{}, lag: map[string][]int32{},
+		silent: map[int32]time.Time{}, none: map[string]bool{}, lag: map[string][]int32{}, moves: map[string]bool{},
 	}
 }
 
@@ -51,7 +52,8 @@ func (w *world) away(node int32) *time.Time {
 func (w *world) leader(topic, _ string, partition int32) Leader {
 	tp := cluster.TopicPartition{Topic: topic, Partition: partition}
 	l := Leader{Term: 2}
-	for _, r := range w.in.View.Assignments.Get(tp).Replicas {
+	a := w.in.View.Assignments.Get(tp)
+	for _, r := range a.Replicas {
 		if w.away(r.Node) != nil || w.none[tp.String()] {
 			continue
 		}
@@ -59,6 +61,12 @@ func (w *world) leader(topic, _ string, partition int32) Leader {
 			l.Node = r.Node
 		}
 		if !slices.Contains(w.lag[tp.String()], r.Node) {
+			l.InSync = append(l.InSync, r.Node)
+		}
+	}
+	for _, r := range a.Former {
+		leaving := !slices.Contains(cluster.NodesOf(a.Replicas), r.Node) && w.moves[tp.String()]
+		if leaving && w.away(r.Node) == nil {
 			l.InSync = append(l.InSync, r.Node)
 		}
 	}
@@ -161,6 +169,7 @@ func (w *world) do(t *testing.T, line string) string {
 			a.Former = a.Replicas
 			v.Assignments.Set(tp, a)
 		}
+		w.moves[args[0]] = words[0] == "moving"
 		v.Status[1] = cluster.NodeStatus{Node: 1, Moving: map[string][]int32{topic: {number(t, i)}}}
 	case "move": // the last replica of a topic's partition 0 goes to a node
 		tp := cluster.TopicPartition{Topic: args[0]}
