@@ -163,8 +163,13 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 // decommissionRefusal says which replica could not leave the node.
 func (o *operator) decommissionRefusal(n *node) string {
 	left := 0
+	full := ""
 	for _, other := range o.order {
-		if other != n && other.up && other.wish == "" && other.state != cluster.StateFull {
+		switch {
+		case other == n || !other.up || other.wish != "":
+		case other.state == cluster.StateFull:
+			full += fmt.Sprintf("; the disk of node %d is full", other.id)
+		default:
 			left++
 		}
 	}
@@ -173,7 +178,7 @@ func (o *operator) decommissionRefusal(n *node) string {
 			continue
 		}
 		if left < len(g.nodes) && len(g.partitions) > 0 {
-			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", g.partitions[0].tp.Topic, len(g.nodes), n.id, left)
+			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them%s", g.partitions[0].tp.Topic, len(g.nodes), n.id, left, full)
 		}
 		if live := o.lives(g.voters()); 2*live <= len(g.voters()) {
 			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(g.voters()), g.example())
