@@ -120,6 +120,8 @@ func rebuild(in *Input, n *Node) string {
 	switch {
 	case widest == 0 && n.Replicas > 0:
 		return start + "its replicas can't be rebuilt elsewhere: none of its partitions has a majority left"
+	case widest == 0 && slices.ContainsFunc(in.Partitions, func(p Partition) bool { return slices.Contains(p.former, n.Node.Node) }):
+		return start + "its replicas are being rebuilt on other nodes"
 	case widest == 0:
 		return start + "it holds no replicas, and is forgotten when its lease in etcd expires"
 	case widest > ready:

@@ -141,10 +141,14 @@ func lagging(in *Input) (found []Finding) {
 	return found
 }
 
-// waitsForCopy reports whether a partition has too few replicas in sync until one has caught up. In a rebuild it
-// does. In an ordinary move it does not, because the replica that leaves is still in sync.
+// waitsForCopy reports whether a moving partition lacks a copy until a replica has caught up, as in a rebuild or a
+// recovery. In an ordinary move the replica that leaves is still in sync, and a higher replication factor loses none.
 func (p *Partition) waitsForCopy() bool {
-	return len(p.Lagging) > 0 && len(p.caughtUp) < len(p.Replicas)
+	copies := len(p.Replicas)
+	if !p.recovered {
+		copies = min(copies, len(p.former))
+	}
+	return len(p.Lagging) > 0 && len(p.caughtUp) < copies
 }
 
 // wiped finds replicas whose node came back with an empty disk.

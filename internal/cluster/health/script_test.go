@@ -177,6 +177,14 @@ func (w *world) do(t *testing.T, line string) string {
 		a.Former = slices.Clone(a.Replicas)
 		a.Replicas[len(a.Replicas)-1] = cluster.Replica{Node: number(t, args[1]), ID: 999, Incarnation: "i"}
 		v.Assignments.Set(tp, a)
+	case "raise", "recover": // a topic's partition 0 had only its first replica before
+		tp := cluster.TopicPartition{Topic: args[0]}
+		a := v.Assignments.Get(tp)
+		a.Former = a.Replicas[:1]
+		if words[0] == "recover" {
+			a.Recovered = new(cluster.Recovery)
+		}
+		v.Assignments.Set(tp, a)
 	case "rollback":
 		s := cluster.NodeStatus{Node: number(t, args[0])}
 		for _, a := range v.Assignments.All() {

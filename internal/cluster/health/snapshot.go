@@ -38,6 +38,7 @@ type Partition struct {
 	minority    bool    // too few of the replicas can be there
 	former      []int32 // the nodes of the replicas before a move that is still running
 	caughtUp    []int32 // InSync, and the former replicas that are in sync
+	recovered   bool    // it has lost its majority once
 }
 
 // TP names the partition.
@@ -66,6 +67,7 @@ func Partitions(v *cluster.View, leader func(topic, topicID string, partition in
 			if placed && a.TopicID == t.ID {
 				l := leader(topic, t.ID, i)
 				p.Shard = a.Shard
+				p.recovered = a.Recovered != nil
 				p.unconfirmed = moving[tp] || l.Node > 0 && newer(a, v.Status[l.Node])
 				p.Moving = p.unconfirmed && changesReplicas(a, l, v.Status[l.Node])
 				p.fill(v, a, l, alive)
