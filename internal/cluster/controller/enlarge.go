@@ -52,7 +52,7 @@ func (w *world) addReplicas(g *raftGroup, want int) (obstacle string) {
 	for range missing {
 		to := w.destination(g, nodes, w.here)
 		if to == nil {
-			w.noteUnraised(g, nodes)
+			w.noteUnraised(g, nodes, want-len(nodes))
 			return fmt.Sprintf("no further ready node has room for %s: add or undrain one, or check --max-replicas and the disks", g.ID)
 		}
 		w.here[to.rack.index]++

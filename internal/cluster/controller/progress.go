@@ -139,7 +139,7 @@ func (o *operator) copyCost(g *raftGroup) int64 {
 // targetsOf returns the nodes that get, or may get, the replica that leaves a node.
 func (o *operator) targetsOf(g *raftGroup, from *node) (targets []*node) {
 	if slices.Contains(g.nodes, from) {
-		return o.candidatesFor(g)
+		return o.candidatesFor(g.nodes)
 	}
 	for i, n := range g.nodes {
 		if g.isNew(g.Replicas[i]) {

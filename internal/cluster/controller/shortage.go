@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -28,16 +27,15 @@ type need struct {
 	full        bool // it does not report how far it is below --min-free-disk
 }
 
-// newShortage gives what does not fit to the candidate with the most room.
-func newShortage(partitions int, f footprint, candidates []*node) shortage {
-	best := slices.MaxFunc(candidates, func(a, b *node) int { return cmp.Compare(a.disk.spare(), b.disk.spare()) })
-	onBest := need{
+// shortageOn returns the shortage of replicas that a node is to take.
+func shortageOn(n *node, partitions int, f footprint) shortage {
+	needed := need{
 		planned:     f.planned(),
-		overplanned: max(-best.disk.spare(), 0),
-		logGrowth:   best.disk.logGrowth,
-		full:        best.state == cluster.StateFull,
+		overplanned: max(-n.disk.spare(), 0),
+		logGrowth:   n.disk.logGrowth,
+		full:        n.state == cluster.StateFull,
 	}
-	return shortage{partitions: partitions, footprint: f, needs: map[int32]need{best.id: onBest}}
+	return shortage{partitions: partitions, footprint: f, needs: map[int32]need{n.id: needed}}
 }
 
 func (s *shortage) add(other shortage) {
@@ -56,18 +54,21 @@ func (s *shortage) add(other shortage) {
 func (s shortage) String() string {
 	var needs []string
 	for _, id := range slices.Sorted(maps.Keys(s.needs)) {
-		needs = append(needs, fmt.Sprintf("node %d needs %s", id, s.needs[id]))
+		needs = append(needs, fmt.Sprintf("%s on node %d%s", roundedUp(s.needs[id].space()), id, s.needs[id].remark()))
 	}
-	return fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth; without a new node, %s",
+	return fmt.Sprintf("about %s of disk space is missing for %s of replicas and their expected growth; unless you add nodes, add %s",
 		roundedUp(diskspace.CapacityFor(s.planned())), roughly(s.bytes), strings.Join(needs, ", and "))
 }
 
-func (n need) String() string {
-	space := roundedUp(capacityWithLog(diskspace.CapacityFor(n.planned+n.overplanned), n.logGrowth))
+func (n need) space() int64 {
+	return capacityWithLog(diskspace.CapacityFor(n.planned+n.overplanned), n.logGrowth)
+}
+
+func (n need) remark() string {
 	if n.full {
-		return space + " free above --min-free-disk"
+		return " once it is above --min-free-disk"
 	}
-	return space + " more"
+	return ""
 }
 
 // roundedUp formats bytes with two digits, and never as less, so that adding the space that it names is enough.

@@ -1,19 +1,18 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// shortage returns the shortage of one replica of the raft group, which one of the candidates is to take.
-func (g *raftGroup) shortage(candidates ...*node) shortage {
-	return newShortage(g.weight(), g.footprint(), candidates)
-}
+// shortageOn returns the shortage of the raft group's replica on a node.
+func (g *raftGroup) shortageOn(n *node) shortage { return shortageOn(n, g.weight(), g.footprint()) }
 
-// shortageOnWiped is shortage for a node that only gets back what it had, and so needs no room for growth.
+// shortageOnWiped is shortageOn for a node that only gets back what it had, and so needs no room for growth.
 func (g *raftGroup) shortageOnWiped(n *node) shortage {
-	return newShortage(g.weight(), footprint{bytes: g.bytes}, []*node{n})
+	return shortageOn(n, g.weight(), footprint{bytes: g.bytes})
 }
 
 // findShortages tries out all the moves that are due, regardless of the budget. It returns what would be left, by the
@@ -35,17 +34,18 @@ func (w *world) findShortages() map[*node]shortage {
 		}
 	}
 	for _, g := range w.groups {
+		rehome := rehoming{world: w, group: g, taken: slices.Clip(g.nodes)}
 		for i, n := range g.nodes {
 			switch {
 			case g.leader == nil || g.drops(g.Replicas[i]):
 			case g.isPaused(i) && hasNode(g.Former, n.id):
 				note(n, g.shortageOnWiped(n))
 			case g.isPaused(i):
-				note(w.giverOf(g, n), g.shortage(n))
+				note(w.giverOf(g, n), g.shortageOn(n))
 			case leaving[n]:
-				note(n, w.tryRehome(g))
+				note(n, rehome.try())
 			case n.up && !n.has(g.Replicas[i]) && !n.disk.fitsToday(g.footprint()):
-				note(n, w.tryRehomeWiped(g, n))
+				note(n, rehome.tryWiped(n))
 			case n.up && !n.has(g.Replicas[i]):
 				n.disk.used = n.disk.used.plus(g.footprint())
 			}
@@ -67,49 +67,62 @@ func (w *world) giverOf(g *raftGroup, other *node) *node {
 	return other
 }
 
-// candidatesFor returns the nodes that could take another replica of a raft group if their disks had room.
-func (w *world) candidatesFor(g *raftGroup) (all []*node) {
+// candidatesFor returns the nodes that could take another replica of a raft group if their disks had room. Those
+// that are taken have one already, or get one.
+func (w *world) candidatesFor(taken []*node) (all []*node) {
 	for _, n := range w.order {
 		onlyFull := n.up && n.wish == "" && n.state == cluster.StateFull
 		available := n.takes() || onlyFull
-		if available && n.vacancies() > 0 && !slices.Contains(g.nodes, n) {
+		if available && n.vacancies() > 0 && !slices.Contains(taken, n) {
 			all = append(all, n)
 		}
 	}
 	return all
 }
 
-// tryRehome adds one more replica of a raft group to the disks, whole or partition by partition. It returns what does
-// not fit.
-func (w *world) tryRehome(g *raftGroup) shortage {
-	candidates := w.candidatesFor(g)
+func roomiest(nodes []*node) *node {
+	return slices.MaxFunc(nodes, func(a, b *node) int { return cmp.Compare(a.disk.spare(), b.disk.spare()) })
+}
+
+// rehoming tries out new nodes for the replicas of one raft group.
+type rehoming struct {
+	*world
+	group *raftGroup
+	taken []*node
+}
+
+// try adds one more replica to the disks, whole or partition by partition. It returns what does not fit.
+func (r *rehoming) try() shortage {
+	g := r.group
+	candidates := r.candidatesFor(r.taken)
 	if len(candidates) == 0 {
 		return shortage{}
 	}
-	placedWhole := w.tryPlace(candidates, g.footprint())
-	if placedWhole {
+	if home := r.tryPlace(candidates, g.footprint()); home != nil {
+		r.taken = append(r.taken, home)
 		return shortage{}
 	}
+	home := roomiest(candidates)
+	r.taken = append(r.taken, home)
 	var left []*partition
 	for _, p := range bySize(g) {
-		placed := w.tryPlace(candidates, g.footprintOf(p))
-		if !placed {
+		if r.tryPlace(candidates, g.footprintOf(p)) == nil {
 			left = append(left, p)
 		}
 	}
-	return newShortage(len(left), g.footprintOf(left...), candidates)
+	return shortageOn(home, len(left), g.footprintOf(left...))
 }
 
-// tryRehomeWiped is tryRehome for a replica that its own node has no room for any more.
-func (w *world) tryRehomeWiped(g *raftGroup, n *node) shortage {
-	if len(w.candidatesFor(g)) == 0 {
-		return g.shortageOnWiped(n)
+// tryWiped is try for a replica that its own node has no room for any more.
+func (r *rehoming) tryWiped(n *node) shortage {
+	if len(r.candidatesFor(r.taken)) == 0 {
+		return r.group.shortageOnWiped(n)
 	}
-	return w.tryRehome(g)
+	return r.try()
 }
 
-// tryPlace adds a footprint to the disk with the most room, if one accepts it.
-func (w *world) tryPlace(candidates []*node, f footprint) bool {
+// tryPlace adds a footprint to the disk with the most room, and returns its node, or nil if none accepts it.
+func (w *world) tryPlace(candidates []*node, f footprint) *node {
 	var best *node
 	for _, n := range candidates {
 		suits := n.takes() && w.accepts(n, 1, f)
@@ -120,20 +133,21 @@ func (w *world) tryPlace(candidates []*node, f footprint) bool {
 	if best != nil {
 		best.disk.used = best.disk.used.plus(f)
 	}
-	return best != nil
+	return best
 }
 
-// noteUnraised notes a raft group that finds no node for a further replica, if space is the reason.
-func (w *world) noteUnraised(g *raftGroup, taken []*node) {
+// noteUnraised notes the further replicas that a raft group finds no nodes for, if space is the reason.
+func (w *world) noteUnraised(g *raftGroup, taken []*node, missing int) {
 	if g.unraised {
 		return
 	}
-	short := slices.DeleteFunc(w.candidatesFor(g), func(n *node) bool { return slices.Contains(taken, n) || n.disk.fits(g.footprint()) })
-	if len(short) == 0 {
-		return
+	short := slices.DeleteFunc(w.candidatesFor(taken), func(n *node) bool { return n.disk.fits(g.footprint()) })
+	for range min(missing, len(short)) {
+		home := roomiest(short)
+		short = slices.DeleteFunc(short, func(n *node) bool { return n == home })
+		g.unraised = true
+		w.unraised.add(g.shortageOn(home))
 	}
-	g.unraised = true
-	w.unraised.add(g.shortage(short...))
 }
 
 // reportShortage reports how much space is missing for all the replicas that are due.
