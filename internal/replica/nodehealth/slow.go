@@ -96,7 +96,7 @@ func (j *slowJudge) look(now time.Time, own diskReport, peers []diskReport, node
 	took := time.Duration(own.Median)
 	speaks, patience := own.says() && others > 0 && took > slowFactor*others && took > slowLeast && 2*slow < nodes, slowEnter
 	if j.slow { // a few quick writes count, or a lightly loaded node would never recover
-		if took == 0 {
+		if own.Commits == 0 {
 			return false, others
 		}
 		speaks, patience = took < max(wellFactor*others, wellMost), j.recovery

@@ -92,4 +92,10 @@ func TestSlowDiskHysteresis(t *testing.T) {
 	if n := until(few, nil, 100); n != 11 {
 		t.Errorf("under a light load, well after %d more looks, want 11", n)
 	}
+
+	// Writes that take no measurable time are writes too.
+	until(report(60), quick, 100)
+	if n := until(report(0), nil, 100); n != 31 {
+		t.Errorf("with instant writes, well after %d looks, want 31", n)
+	}
 }
